@@ -138,7 +138,8 @@ func example(t *testing.T, folder string) *program {
 	s := polylogtest.Start(t)
 	return &program{t: t, dir: folder, env: append(os.Environ(),
 		"KAFKA_BOOTSTRAP_SERVERS="+s.Kafka, "SCHEMA_REGISTRY_URL="+s.HTTP+"/v1/registry", "AMQP_URL="+s.AMQP, "AWS_ENDPOINT_URL_SQS="+s.AWS,
-		"CONNECT_URL="+s.HTTP+"/v1/connect", "KSQL_URL="+s.SQL, "AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
+		"CONNECT_URL="+s.HTTP+"/v1/connect", "KSQL_URL="+s.SQL, "AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any",
+		"AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
 	)}
 }
 

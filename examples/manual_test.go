@@ -67,7 +67,8 @@ func TestWorkerGetsAFailedRecordAgain(t *testing.T) {
 	}
 	attempts := 0
 	err = work(ctx, s.Kafka, func([]byte) error {
-		if attempts++; attempts == 1 {
+		attempts++
+		if attempts == 1 {
 			return errors.New("the first attempt fails")
 		}
 		cancel()

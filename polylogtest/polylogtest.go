@@ -52,7 +52,10 @@ func Start(t testing.TB) *Server {
 	t.Helper()
 	s, err := server.Start(t.Context(), server.Options{
 		Config: config.Temporary(), Version: "polylogtest", FS: vfs.NewMem(), Embedded: true,
-		Logger: slog.New(slog.NewMultiHandler(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}), testlog.New(t).Handler())),
+		Logger: slog.New(slog.NewMultiHandler(
+			slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}),
+			testlog.New(t).Handler(),
+		)),
 	})
 	if err != nil {
 		t.Fatalf("start a Polylog server: %v", err)

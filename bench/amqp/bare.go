@@ -67,7 +67,8 @@ type bareQueue struct{ length, size atomic.Int64 }
 func (q *bareQueue) take(n int64) int64 {
 	for {
 		have := q.length.Load()
-		if n = min(n, have); n <= 0 || q.length.CompareAndSwap(have, have-n) {
+		n = min(n, have)
+		if n <= 0 || q.length.CompareAndSwap(have, have-n) {
 			return max(n, 0)
 		}
 	}

@@ -140,7 +140,8 @@ func (c *bareClient) deliver() error {
 			return nil
 		}
 		n, err := c.Write(c.out)
-		if c.out = c.out[n:]; err != nil || len(c.out) > 0 {
+		c.out = c.out[n:]
+		if err != nil || len(c.out) > 0 {
 			return err
 		}
 	}

@@ -37,7 +37,8 @@ type consuming interface {
 func (l Consume) Run(ctx context.Context) (load.Result, error) {
 	consumers, conns := make([]consuming, l.Connections), make([]poll.Conn, 0, l.Connections)
 	for i := range consumers {
-		if consumers[i] = new(consumer); l.AMQP10 {
+		consumers[i] = new(consumer)
+		if l.AMQP10 {
 			consumers[i] = new(receiver)
 		}
 		if err := consumers[i].open(l, i); err != nil {

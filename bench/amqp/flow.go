@@ -95,7 +95,13 @@ func (f Flow) run(parent context.Context, prefix string, onCount, onEnd func()) 
 		latency.Merge(publishers[i].latency)
 		total += consumed[i]
 	}
-	return load.Result{Requests: total, Records: total, Bytes: total * int64(f.Size), Seconds: f.Duration.Seconds(), Latency: load.Summarize(latency)}, err
+	return load.Result{
+		Requests: total,
+		Records:  total,
+		Bytes:    total * int64(f.Size),
+		Seconds:  f.Duration.Seconds(),
+		Latency:  load.Summarize(latency),
+	}, err
 }
 
 // connect returns a publisher and a consumer for each node. Their connections end with ctx.

@@ -120,7 +120,8 @@ func (w *wire) performative() (performative, error) {
 	for {
 		if b := w.in[w.from:w.to]; len(b) >= 8 {
 			if n := int(binary.BigEndian.Uint32(b)); n <= len(b) {
-				if w.from += n; n == 8 { // a heartbeat
+				w.from += n
+				if n == 8 { // a heartbeat
 					continue
 				}
 				return parsePerformative(b[:n])

@@ -131,7 +131,8 @@ func (r *receiver) turn() (n int, err error) {
 	}
 	if 2*r.used >= r.credit {
 		window := uint10(openWindow)
-		r.out = append(r.out, frame10(list10(descFlow, uint10(r.nextTransfer), window, zero10, window, zero10, uint10(r.count), uint10(r.credit)))...)
+		r.out = append(r.out,
+			frame10(list10(descFlow, uint10(r.nextTransfer), window, zero10, window, zero10, uint10(r.count), uint10(r.credit)))...)
 		r.used = 0
 	}
 	return n, r.flush()

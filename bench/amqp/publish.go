@@ -43,7 +43,8 @@ func (p Publish) Run(ctx context.Context, onCount, onEnd func()) (load.Result, e
 	c := &confirmed{latency: load.NewHistogram()}
 	publishers, conns := make([]publishing, p.Connections), make([]poll.Conn, 0, p.Connections)
 	for i := range publishers {
-		if publishers[i] = new(publisher); p.AMQP10 {
+		publishers[i] = new(publisher)
+		if p.AMQP10 {
 			publishers[i] = new(sender)
 		}
 		if err := publishers[i].open(p, i, c); err != nil {

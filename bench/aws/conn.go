@@ -123,12 +123,14 @@ func plainSuccess(b []byte) (header, body int, ok bool) {
 	for line := range bytes.Lines(b) {
 		header += len(line)
 		name, value, _ := bytes.Cut(line, []byte(":"))
-		switch value = bytes.TrimSpace(value); {
+		value = bytes.TrimSpace(value)
+		switch {
 		case string(line) == "\r\n":
 			return header, body, body >= 0
 		case bytes.EqualFold(name, []byte("Content-Length")):
 			n, err := strconv.Atoi(string(value))
-			if body = n; err != nil {
+			body = n
+			if err != nil {
 				return 0, 0, false
 			}
 		case bytes.EqualFold(name, []byte("Connection")) && !bytes.EqualFold(value, []byte("keep-alive")):
@@ -158,7 +160,8 @@ func Strings(answer []byte, name string) iter.Seq[[]byte] {
 			}
 			_, after, _ = bytes.Cut(after, quote)
 			var value []byte
-			if value, rest, _ = bytes.Cut(after, quote); !yield(value) {
+			value, rest, _ = bytes.Cut(after, quote)
+			if !yield(value) {
 				return
 			}
 		}

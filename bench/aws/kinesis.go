@@ -102,13 +102,15 @@ func (s *Stream) Putter(worker, n int) func() error {
 func (s *Stream) Getter(worker, limit int) (func() (int, error), error) {
 	c := s.conns[worker]
 	defer c.Close() // a slow server would close the idle connection while the other workers get ready
-	answer, err := c.Call("GetShardIterator", fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, s.name, worker))
+	answer, err := c.Call("GetShardIterator",
+		fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, s.name, worker))
 	start := firstString(answer, "ShardIterator")
 	next := start
 	return func() (int, error) {
 		answer, err := c.Call("GetRecords", fmt.Appendf(nil, `{"ShardIterator":%q,"Limit":%d}`, next, limit))
 		n := countRecords(answer)
-		if next = firstString(answer, "NextShardIterator"); n < limit {
+		next = firstString(answer, "NextShardIterator")
+		if n < limit {
 			next = start
 		}
 		return n, err
@@ -120,7 +122,8 @@ func (s *Stream) Getter(worker, limit int) (func() (int, error), error) {
 func ReadShard(ctx context.Context, addr, stream string, prefixBytes int, each func([]byte) (more bool, err error)) error {
 	c := kinesis.Conn(addr)
 	defer c.Close()
-	answer, err := c.Call("GetShardIterator", fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, stream, 0))
+	answer, err := c.Call("GetShardIterator",
+		fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, stream, 0))
 	for next := firstString(answer, "ShardIterator"); err == nil && ctx.Err() == nil; next = firstString(answer, "NextShardIterator") {
 		answer, err = c.Call("GetRecords", fmt.Appendf(nil, `{"ShardIterator":%q}`, next))
 		for data := range Strings(answer, "Data") {

@@ -41,9 +41,11 @@ func (s *signer) renew(now time.Time) {
 		s.mac = hmac.New(sha256.New, s.mac.Sum(nil))
 	}
 	scope := day + "/" + region + "/" + s.Name + "/aws4_request"
-	s.canonicalStart = fmt.Appendf(nil, "POST\n/\n\ncontent-type:application/x-amz-json-%s\nhost:%s\nx-amz-date:%s\nx-amz-target:%s.", s.JSON, s.host, stamp, s.Target)
+	s.canonicalStart = fmt.Appendf(nil, "POST\n/\n\ncontent-type:application/x-amz-json-%s\nhost:%s\nx-amz-date:%s\nx-amz-target:%s.",
+		s.JSON, s.host, stamp, s.Target)
 	s.signedStart = fmt.Appendf(nil, "%s\n%s\n%s\n", algorithm, stamp, scope)
-	s.headers = fmt.Appendf(nil, "X-Amz-Date: %s\r\nAuthorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=", stamp, algorithm, s.key.ID, scope, signedHeaders)
+	s.headers = fmt.Appendf(nil, "X-Amz-Date: %s\r\nAuthorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=",
+		stamp, algorithm, s.key.ID, scope, signedHeaders)
 }
 
 // dummyHeaders are the date and the signature of a request without a key.

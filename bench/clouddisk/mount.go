@@ -33,7 +33,8 @@ func Mount(dir string) (unmount func() error, err error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach it before the servers have stopped
 	lifeline, errIn := cmd.StdinPipe()
 	ready, errOut := cmd.StdoutPipe()
-	if err = errors.Join(errSelf, errIn, errOut, os.MkdirAll(dir, 0o755)); err == nil {
+	err = errors.Join(errSelf, errIn, errOut, os.MkdirAll(dir, 0o755))
+	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {

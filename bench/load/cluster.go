@@ -93,7 +93,13 @@ func (p Probe) During(ctx context.Context, event func() error) ([]time.Duration,
 	var all sync.WaitGroup
 	for i := range longest {
 		all.Go(func() {
-			w := prober{producer: producer{id: i, latency: NewHistogram(), load: Produce{Addr: p.Addr, Topic: p.Topic, Partitions: p.Partitions, Records: 1, Size: 100}}}
+			w := prober{
+				producer: producer{
+					id:      i,
+					latency: NewHistogram(),
+					load:    Produce{Addr: p.Addr, Topic: p.Topic, Partitions: p.Partitions, Records: 1, Size: 100},
+				},
+			}
 			defer w.hangUp()
 			for last := false; !last; time.Sleep(probeEvery) {
 				last = over.Load()

@@ -112,7 +112,8 @@ func (w *fetcher) run(ctx context.Context) error {
 			w.requests++
 			w.records += n
 		}
-		if next = to; next >= last {
+		next = to
+		if next >= last {
 			if w.load.Once {
 				return nil
 			}

@@ -39,7 +39,8 @@ func (f Flow) Run(ctx context.Context, onCount, onEnd func()) (Result, error) {
 		w := &followers[i]
 		*w = follower{flow: f, partition: int32(i % f.Produce.Partitions), begin: begin, end: end, latency: NewHistogram()}
 		wg.Go(func() {
-			if errs[i] = w.run(ctx); errs[i] != nil {
+			errs[i] = w.run(ctx)
+			if errs[i] != nil {
 				cancel()
 			}
 		})

@@ -31,7 +31,8 @@ var summaryLine = regexp.MustCompile(`(\d+) records sent, ([\d.,]+) records/sec.
 // Run drives the load; see Produce.Run.
 func (j Java) Run(ctx context.Context, onCount, onEnd func()) (Result, error) {
 	n := max(1, int(float64(j.Rate)*j.Duration.Seconds()))
-	cmd := exec.CommandContext(ctx, "java", "-Xms256M", "-Xmx256M", "-cp", filepath.Join(j.Lib, "*"), "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+	cmd := exec.CommandContext(ctx, "java", "-Xms256M", "-Xmx256M",
+		"-cp", filepath.Join(j.Lib, "*"), "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
 		"org.apache.kafka.tools.ProducerPerformance", "--topic", j.Topic, "--num-records", strconv.Itoa(n),
 		"--record-size", strconv.Itoa(j.Size), "--throughput", "-1",
 		"--producer-props", "bootstrap.servers="+j.Addr, "acks=all", "batch.size=65536", "linger.ms=5")

@@ -42,7 +42,8 @@ func (l Loop) Run(ctx context.Context, onCount, onEnd func()) (Result, error) {
 					cancel(err)
 					return
 				}
-				if now = time.Now(); now.Before(begin) || now.After(end) {
+				now = time.Now()
+				if now.Before(begin) || now.After(end) {
 					continue
 				}
 				if s.Latency == 0 {

@@ -120,7 +120,8 @@ func (c Copy) clients() (producer, consumer *kgo.Client, err error) {
 	for p, end := range ends {
 		offsets[int32(p)] = kgo.NewOffset().At(end)
 	}
-	if consumer, err = kgo.NewClient(kgo.SeedBrokers(c.Target), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: offsets})); err != nil {
+	consumer, err = kgo.NewClient(kgo.SeedBrokers(c.Target), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: offsets}))
+	if err != nil {
 		return nil, nil, err
 	}
 	producer, err = kgo.NewClient(kgo.SeedBrokers(c.Source), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),

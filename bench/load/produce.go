@@ -90,7 +90,8 @@ func (p Produce) connect(ctx context.Context) ([]*conn, error) {
 	var wg sync.WaitGroup
 	for i := range conns {
 		wg.Go(func() {
-			if conns[i], errs[i] = p.Security.dial(p.leaderOf(i)); errs[i] != nil || p.Leaders == nil || p.Requests > 0 {
+			conns[i], errs[i] = p.Security.dial(p.leaderOf(i))
+			if errs[i] != nil || p.Leaders == nil || p.Requests > 0 {
 				return
 			}
 			stop := context.AfterFunc(ctx, func() { _ = conns[i].Close() })

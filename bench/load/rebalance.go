@@ -72,7 +72,8 @@ func (r Rebalance) Run(ctx context.Context, onCount, onEnd func()) (joins, recor
 	onEnd()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err = context.Cause(g.ctx); err == nil && g.moved != r.Joins {
+	err = context.Cause(g.ctx)
+	if err == nil && g.moved != r.Joins {
 		err = fmt.Errorf("%d joins have moved %d partitions", r.Joins, g.moved)
 	}
 	records = Result{Records: g.delivery.TotalCount(), Seconds: time.Since(began).Seconds(), Latency: Summarize(g.delivery)}
@@ -142,8 +143,14 @@ func (g *rebalancing) member(c *conn, id int, founder bool) error {
 		} else if err != nil {
 			return fmt.Errorf("heartbeat: %w", err)
 		}
-		req = &kmsg.ConsumerGroupHeartbeatRequest{Group: req.Group, MemberID: req.MemberID, MemberEpoch: resp.MemberEpoch, RebalanceTimeoutMillis: -1}
-		if wait = time.Duration(max(resp.HeartbeatIntervalMillis, 1)) * time.Millisecond; founder {
+		req = &kmsg.ConsumerGroupHeartbeatRequest{
+			Group:                  req.Group,
+			MemberID:               req.MemberID,
+			MemberEpoch:            resp.MemberEpoch,
+			RebalanceTimeoutMillis: -1,
+		}
+		wait = time.Duration(max(resp.HeartbeatIntervalMillis, 1)) * time.Millisecond
+		if founder {
 			wait -= time.Duration(time.Now().UnixNano()+phase) % wait
 		}
 		before := owned
@@ -201,7 +208,11 @@ func (g *rebalancing) startRecords() {
 		}
 		defer cl.Close()
 		for n := 0; g.sleep(time.Until(due(int32(n%g.Partitions), int64(n/g.Partitions)))); n++ {
-			cl.Produce(g.ctx, &kgo.Record{Topic: g.Topic, Partition: int32(n % g.Partitions), Value: make([]byte, 100)}, func(_ *kgo.Record, err error) {
+			cl.Produce(g.ctx, &kgo.Record{
+				Topic:     g.Topic,
+				Partition: int32(n % g.Partitions),
+				Value:     make([]byte, 100),
+			}, func(_ *kgo.Record, err error) {
 				if err != nil {
 					g.cancel(err)
 				}
@@ -215,7 +226,10 @@ func (g *rebalancing) startRecords() {
 func (g *rebalancing) read(c *conn, p int32, due func(int32, int64) time.Time) error {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes = 5000, 1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: g.Topic, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
+	req.Topics = []kmsg.FetchRequestTopic{{
+		Topic:      g.Topic,
+		Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()},
+	}}
 	at := &req.Topics[0].Partitions[0]
 	at.Partition, at.PartitionMaxBytes = p, 1<<20
 	for {

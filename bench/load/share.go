@@ -62,7 +62,8 @@ func (t *shareTally) add(records int64, since []time.Time) {
 		Record(t.latency, now.Sub(at))
 	}
 	t.result.Requests++
-	if t.result.Records += records; t.enough > 0 && t.result.Records >= t.enough {
+	t.result.Records += records
+	if t.enough > 0 && t.result.Records >= t.enough {
 		t.end()
 	}
 }

@@ -84,7 +84,8 @@ func (m *shareMember) heartbeat() error {
 	if err := m.ask(&m.beat, 1, &resp); err != nil || resp.ErrorCode != 0 {
 		return errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
 	}
-	if m.beat.MemberEpoch = resp.MemberEpoch; resp.Assignment == nil {
+	m.beat.MemberEpoch = resp.MemberEpoch
+	if resp.Assignment == nil {
 		return nil
 	}
 	m.next.Topics = nil

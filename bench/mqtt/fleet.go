@@ -67,7 +67,8 @@ func (f *Fleet) Connect(ctx context.Context) (load.Result, error) {
 	wg.Wait()
 	n, took := ready.TotalCount(), time.Since(began).Seconds()
 	if ctx.Err() != nil {
-		return load.Result{}, fmt.Errorf("%d of %d devices were ready after %.0f s: %w", n, f.Devices, took, cmp.Or(failure, context.DeadlineExceeded))
+		return load.Result{}, fmt.Errorf("%d of %d devices were ready after %.0f s: %w",
+			n, f.Devices, took, cmp.Or(failure, context.DeadlineExceeded))
 	}
 	return load.Result{Requests: n, Records: n, Seconds: took, Latency: load.Summarize(ready)}, nil
 }
@@ -77,7 +78,8 @@ func (f *Fleet) connectDevice(ctx context.Context, i int) (err error) {
 	if !f.Persistent {
 		flags |= cleanSession
 	}
-	if f.conns[i], err = dial(ctx, f.Addr, fmt.Sprint("device-", i), flags); err != nil || f.Filter == nil || f.conns[i].resumed {
+	f.conns[i], err = dial(ctx, f.Addr, fmt.Sprint("device-", i), flags)
+	if err != nil || f.Filter == nil || f.conns[i].resumed {
 		return err
 	}
 	return f.conns[i].subscribe(f.Filter(i), f.QoS)

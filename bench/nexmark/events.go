@@ -121,7 +121,8 @@ func (g *generator) bid() (auction int64) {
 	url := "https://shop.example/" + g.letters(5) + "/" + g.letters(5) + "/" + g.letters(5) + "/item.htm?query=1"
 	if g.random.IntN(2) == 0 {
 		number := strconv.Itoa(g.random.IntN(10_000))
-		if channel = "channel-" + number; g.random.IntN(10) > 0 {
+		channel = "channel-" + number
+		if g.random.IntN(10) > 0 {
 			url += "&channel_id=" + number
 		}
 	}

@@ -68,7 +68,8 @@ func start(ctx context.Context, s *peer.Server, q Query, live bool) (*Job, error
 	if j.admin, err = j.client(); err != nil {
 		return nil, err
 	}
-	if err = j.createInputs(ctx); err == nil {
+	err = j.createInputs(ctx)
+	if err == nil {
 		err = j.engine.start(ctx, j)
 	}
 	if err != nil {
@@ -108,7 +109,12 @@ func (j *Job) createInputs(ctx context.Context) (err error) {
 }
 
 func (j *Job) record(topic string, e event) *kgo.Record {
-	return &kgo.Record{Topic: j.topic(topic), Key: binary.BigEndian.AppendUint64(nil, uint64(e.key)), Value: e.value, Timestamp: time.UnixMilli(e.time)}
+	return &kgo.Record{
+		Topic:     j.topic(topic),
+		Key:       binary.BigEndian.AppendUint64(nil, uint64(e.key)),
+		Value:     e.value,
+		Timestamp: time.UnixMilli(e.time),
+	}
 }
 
 // Warm runs a step of the warm-up, with the given number of events. count and end are called at

@@ -40,7 +40,8 @@ func (j *Job) Delay(ctx context.Context, rate int, warmup, duration time.Duratio
 	began, sent := time.Now(), make(chan error, 1)
 	go func() {
 		err := j.pace(ctx, records, func(i int) {
-			if time.Sleep(time.Until(began.Add(time.Duration(i) * interval))); i == unmeasured {
+			time.Sleep(time.Until(began.Add(time.Duration(i) * interval)))
+			if i == unmeasured {
 				count()
 			}
 		})
@@ -56,7 +57,8 @@ func (j *Job) Delay(ctx context.Context, rate int, warmup, duration time.Duratio
 			j.from[r.Partition] = r.Offset + 1
 			eventTime, _ := number(canonical(r.Value), "datetime")
 			i, expected := places[eventTime]
-			if delete(places, eventTime); !expected {
+			delete(places, eventTime)
+			if !expected {
 				err = fmt.Errorf("the result %s is unexpected or repeated", r.Value)
 			} else if i >= unmeasured {
 				result.Records++
@@ -128,7 +130,8 @@ func (j *Job) Pull(ctx context.Context) error {
 		return errors.New("only Polylog has pull queries")
 	}
 	auction := warmupIDs + rand.Int64N(j.warmup.n/cycle*auctionsPerCycle)
-	answer, err := post(ctx, "http://"+p.addr+"/v1/sql/query-stream", fmt.Appendf(nil, `{"sql":"SELECT * FROM results WHERE auction = %d;"}`, auction))
+	answer, err := post(ctx, "http://"+p.addr+"/v1/sql/query-stream",
+		fmt.Appendf(nil, `{"sql":"SELECT * FROM results WHERE auction = %d;"}`, auction))
 	if err != nil {
 		return err
 	}

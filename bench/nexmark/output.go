@@ -88,7 +88,8 @@ func (j *Job) results(ctx context.Context, to offsets) (records []*kgo.Record, e
 			return nil, err
 		}
 		for r := range fetches.RecordsAll() {
-			if at[r.Partition] = min(r.Offset+1, to[r.Partition]); !r.Attrs.IsControl() {
+			at[r.Partition] = min(r.Offset+1, to[r.Partition])
+			if !r.Attrs.IsControl() {
 				records = append(records, r)
 			}
 		}
@@ -143,7 +144,8 @@ func (o Output) surplus(name string, other Output, otherName string) error {
 	var total, extra int
 	var example string
 	for row, n := range o {
-		if total += n; n > other[row] {
+		total += n
+		if n > other[row] {
 			extra += n - other[row]
 			if example == "" || row < example {
 				example = row

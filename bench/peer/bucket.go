@@ -102,7 +102,8 @@ func (b *Bucket) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(checksumHeader, r.Header.Get(checksumHeader))
 		err = b.put(key, r.Body)
 	case r.Method == http.MethodDelete:
-		if err = os.Remove(path); err == nil {
+		err = os.Remove(path)
+		if err == nil {
 			w.WriteHeader(http.StatusNoContent)
 		}
 	default:

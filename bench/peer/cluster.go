@@ -23,7 +23,8 @@ func startThree(dir string, startNode func(id int, dir string) (*Server, error))
 	for i := range nodes {
 		all.Go(func() {
 			folder := filepath.Join(dir, fmt.Sprint("node-", i+1))
-			if errs[i] = os.Mkdir(folder, 0o755); errs[i] == nil {
+			errs[i] = os.Mkdir(folder, 0o755)
+			if errs[i] == nil {
 				nodes[i], errs[i] = startNode(i+1, folder)
 			}
 		})
@@ -146,7 +147,8 @@ func (s *Server) await(ok func([]byte) bool, args ...string) (out []byte, err er
 	for began := time.Now(); time.Since(began) < 5*time.Minute; time.Sleep(200 * time.Millisecond) {
 		cmd := exec.Command(s.args[0], args...)
 		cmd.Env = append(os.Environ(), "POLYLOG_HTTP=http://"+s.HTTP, "POLYLOG_BROKERS="+s.Addr)
-		if out, err = cmd.Output(); err == nil && ok(out) {
+		out, err = cmd.Output()
+		if err == nil && ok(out) {
 			return bytes.TrimSpace(out), nil
 		}
 	}

@@ -33,12 +33,14 @@ func StartDebezium(cache, polylog, dir string) (*Server, error) {
 		return nil, err
 	}
 	const converter = ".converter=org.apache.kafka.connect.json.JsonConverter\n"
-	properties := "bootstrap.servers=" + broker.Addr + "\nlisteners=http://" + addr + "\noffset.storage.file.filename=offsets\noffset.flush.interval.ms=1000\n" +
+	properties := "bootstrap.servers=" + broker.Addr + "\nlisteners=http://" + addr +
+		"\noffset.storage.file.filename=offsets\noffset.flush.interval.ms=1000\n" +
 		"plugin.discovery=service_load\nproducer.batch.size=524288\nproducer.enable.idempotence=true\nproducer.max.in.flight.requests.per.connection=5\nkey" + converter + "value" + converter
 	if err := os.WriteFile(filepath.Join(dir, "worker.properties"), []byte(properties), 0o644); err != nil {
 		return nil, errors.Join(err, broker.Kill())
 	}
-	s, err := start("debezium", dir, addr, nil, "java", "-Xms256M", "-Xmx2G", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+	s, err := start("debezium", dir, addr, nil, "java", "-Xms256M", "-Xmx2G",
+		"-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(lib, "*"), "org.apache.kafka.connect.cli.ConnectStandalone", "worker.properties")
 	if err != nil {
 		return nil, errors.Join(err, broker.Kill())
@@ -80,13 +82,15 @@ func StartPostgres() (*Postgres, error) {
 		return nil, err
 	}
 	data := filepath.Join(dir, "data")
-	initdb := append(slices.Clip(as), filepath.Join(p.bin, "initdb"), "-D", data, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
+	initdb := append(slices.Clip(as), filepath.Join(p.bin, "initdb"), "-D", data,
+		"-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
 	if out, err := exec.Command(initdb[0], initdb[1:]...).CombinedOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("initdb: %w\n%s", err, out), os.RemoveAll(dir))
 	}
 	host, port, _ := net.SplitHostPort(addr) // freePort returns a valid address
-	p.Server, err = start("postgres", dir, addr, nil, append(as, filepath.Join(p.bin, "postgres"), "-D", data, "-h", host, "-p", port, "-k", "",
-		"-c", "wal_level=logical", "-c", "fsync=off", "-c", "autovacuum=off")...)
+	p.Server, err = start("postgres", dir, addr, nil,
+		append(as, filepath.Join(p.bin, "postgres"), "-D", data, "-h", host, "-p", port, "-k", "",
+			"-c", "wal_level=logical", "-c", "fsync=off", "-c", "autovacuum=off")...)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
@@ -99,7 +103,8 @@ func StartPostgres() (*Postgres, error) {
 
 // SQL runs statements as one transaction, and returns their output.
 func (p *Postgres) SQL(statements string) (string, error) {
-	out, err := exec.Command(filepath.Join(p.bin, "psql"), "-XAtq", "-c", statements, "postgresql://postgres@"+p.Addr+"/postgres").CombinedOutput()
+	out, err := exec.Command(filepath.Join(p.bin, "psql"), "-XAtq",
+		"-c", statements, "postgresql://postgres@"+p.Addr+"/postgres").CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("psql: %w\n%s", err, out)
 	}

@@ -15,7 +15,8 @@ func MountDisk(dir string, size int64) (unmount func() error, err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create a mount point: %w", err)
 	}
-	if err = command("mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(size>>10, "k")); err == nil {
+	err = command("mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(size>>10, "k"))
+	if err == nil {
 		err = command("mount", "-o", "loop", image, dir)
 	}
 	if err != nil {

@@ -66,7 +66,8 @@ func StartKinesalite(cache, dir string) (*Server, error) {
 	}
 	return startAWS("kinesalite", kinesaliteVersion, dir, func(_, port string) []string {
 		return []string{
-			"node", preload, filepath.Join(folder, "cli.js"), "--port", port, "--shardLimit", "100", "--createStreamMs", "1", "--deleteStreamMs", "1",
+			"node", preload, filepath.Join(folder, "cli.js"), "--port", port,
+			"--shardLimit", "100", "--createStreamMs", "1", "--deleteStreamMs", "1",
 		}
 	})
 }

@@ -23,7 +23,9 @@ func StartLinkedKafka(cache, dir string) (*Server, *Link, error) {
 		return nil, nil, err
 	}
 	s, err := startBroker(lib, dir, controller, nil, []string{
-		"node.id=1", "controller.quorum.bootstrap.servers=" + controller, "advertised.listeners=PLAINTEXT://" + link.Addr + ",CONTROLLER://" + controller,
+		"node.id=1",
+		"controller.quorum.bootstrap.servers=" + controller,
+		"advertised.listeners=PLAINTEXT://" + link.Addr + ",CONTROLLER://" + controller,
 	}, "--standalone")
 	if err != nil {
 		return nil, nil, errors.Join(err, link.listener.Close())

@@ -37,7 +37,8 @@ func (s *Server) MemoryAlarm() error {
 func StartRabbitMQTT(program, dir string) (*Server, error) {
 	addr, err := freePort()
 	err = errors.Join(err, os.WriteFile(filepath.Join(dir, "plugins"), []byte("[rabbitmq_mqtt].\n"), 0o644),
-		os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), []byte("mqtt.listeners.tcp.default = "+addr+"\nlog.connection.level = critical\n"), 0o644))
+		os.WriteFile(filepath.Join(dir, "rabbitmq.conf"),
+			[]byte("mqtt.listeners.tcp.default = "+addr+"\nlog.connection.level = critical\n"), 0o644))
 	if err != nil {
 		return nil, fmt.Errorf("configure RabbitMQ: %w", err)
 	}

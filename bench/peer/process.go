@@ -91,7 +91,8 @@ func (s *Server) launch() error {
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
-	return errors.Join(fmt.Errorf("start %s: nothing listens on %s after five minutes; the end of its log:\n%s", s.Name, s.Addr, s.logTail()), s.Kill())
+	return errors.Join(fmt.Errorf("start %s: nothing listens on %s after five minutes; the end of its log:\n%s",
+		s.Name, s.Addr, s.logTail()), s.Kill())
 }
 
 // While runs work with a context that is canceled if the server's current process exits without
@@ -341,7 +342,8 @@ func (s *Server) Rewritten(ctx context.Context, name string, least int64) error 
 				size += st.Size
 			}
 		})
-		if still++; size != was {
+		still++
+		if size != was {
 			still = 0
 		}
 		if size >= least && still >= 2 {

@@ -30,7 +30,9 @@ func KafkaStreams(name string) Processor {
 // Flink returns Flink SQL with its Kafka connector, under the given name.
 func Flink(name string) Processor {
 	p := Processor{name, flinkVersion, []string{"org.apache.flink:flink-sql-connector-kafka:5.0.0-2.2"}}
-	for _, module := range []string{"table-api-java-bridge", "table-planner-loader", "table-runtime", "clients", "json", "connector-base", "statebackend-rocksdb"} {
+	for _, module := range []string{
+		"table-api-java-bridge", "table-planner-loader", "table-runtime", "clients", "json", "connector-base", "statebackend-rocksdb",
+	} {
 		p.artifacts = append(p.artifacts, "org.apache.flink:flink-"+module+":"+flinkVersion)
 	}
 	return p
@@ -46,11 +48,14 @@ func (p Processor) Start(cache, polylog, dir string, sources fs.FS, shared, fold
 	}
 	classes := filepath.Join(dir, "src", folder)
 	classpath := classes + string(filepath.ListSeparator) + filepath.Join(lib, "*")
-	if err := errors.Join(need("default-jdk-headless", "javac"), os.CopyFS(filepath.Join(dir, "src"), sources), os.Mkdir(filepath.Join(dir, "broker"), 0o755)); err != nil {
+	if err := errors.Join(need("default-jdk-headless", "javac"), os.CopyFS(filepath.Join(dir, "src"), sources),
+		os.Mkdir(filepath.Join(dir, "broker"), 0o755)); err != nil {
 		return nil, err
 	}
 	files, _ := filepath.Glob(filepath.Join(classes, "*.java")) // without files, javac fails below
-	compile := append([]string{"-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", classpath, "-d", classes, filepath.Join(dir, "src", shared)}, files...)
+	compile := append([]string{
+		"-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", classpath, "-d", classes, filepath.Join(dir, "src", shared),
+	}, files...)
 	if out, err := exec.Command("javac", compile...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("compile the program of %s: %w\n%s", p.name, err, out)
 	}

@@ -51,7 +51,8 @@ func StartRabbitMQCluster(program, dir string, secured *TLS) (*Server, error) {
 		for i := 1; i <= 3; i++ {
 			settings = fmt.Appendf(settings, "cluster_formation.classic_config.nodes.%d = %s\n", i, name(i))
 		}
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), settings, 0o644), os.WriteFile(filepath.Join(dir, ".erlang.cookie"), []byte(cookie), 0o400))
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), settings, 0o644),
+			os.WriteFile(filepath.Join(dir, ".erlang.cookie"), []byte(cookie), 0o400))
 		if err != nil {
 			return nil, fmt.Errorf("configure RabbitMQ: %w", err)
 		}

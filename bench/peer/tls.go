@@ -40,7 +40,8 @@ func NewTLS() (*TLS, error) {
 	}
 	t := &TLS{
 		Client: &tls.Config{ServerName: name, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13},
-		pem:    append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...),
+		pem: append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}),
+			pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...),
 	}
 	t.Client.RootCAs.AppendCertsFromPEM(t.pem)
 	return t, nil

@@ -30,7 +30,8 @@ type Machine struct {
 // String names the machine's limits in one line.
 func (m Machine) String() string {
 	return fmt.Sprintf("%s/%s, %d CPUs; memory copy %.1f GB/s, loopback copy %.1f GB/s; 1 MiB write and fdatasync %.0f MB/s, direct %.0f; 4 KiB %.2f ms, direct %.2f",
-		runtime.GOOS, runtime.GOARCH, m.CPUs, m.MemoryCopyGBs, m.LoopbackCopyGBs, m.SyncWriteMBs, m.DirectWriteMBs, m.SyncWriteSmall, m.DirectWriteSmall)
+		runtime.GOOS, runtime.GOARCH, m.CPUs, m.MemoryCopyGBs, m.LoopbackCopyGBs,
+		m.SyncWriteMBs, m.DirectWriteMBs, m.SyncWriteSmall, m.DirectWriteSmall)
 }
 
 // write returns the better of buffered and direct throughput, in MB/s. smallSync returns the

@@ -12,7 +12,8 @@ func (s Sample) nodeFigures(figure func(load.NodeCost) float64) (all []float64) 
 	for _, n := range s.Nodes {
 		all = append(all, figure(n))
 	}
-	if slices.Sort(all); all == nil {
+	slices.Sort(all)
+	if all == nil {
 		return []float64{0}
 	}
 	return all
@@ -43,7 +44,8 @@ func (r *Report) nodeTable(b *strings.Builder) {
 	rule(b, 4)
 	for i := range lines {
 		l := &lines[i]
-		row(b, l.Name, spread("%.2f", l.values(ours, leastWritten)), spread("%.2f", l.values(ours, mostWritten)), spread("%.1f", l.values(ours, busiestCPU)))
+		row(b, l.Name, spread("%.2f", l.values(ours, leastWritten)),
+			spread("%.2f", l.values(ours, mostWritten)), spread("%.1f", l.values(ours, busiestCPU)))
 	}
 	b.WriteString("\n")
 }

@@ -59,7 +59,8 @@ func (r *Report) page(name string, plots []plot) string {
 }
 
 func (r *Report) serverTable(b *strings.Builder) {
-	row(b, "server", "version", "listens after, s", "first acknowledged record, s", "idle memory, MB", "idle CPU, %", "largest memory seen, MB")
+	row(b, "server", "version", "listens after, s",
+		"first acknowledged record, s", "idle memory, MB", "idle CPU, %", "largest memory seen, MB")
 	rule(b, 7)
 	for _, c := range slices.Sorted(maps.Keys(r.Servers)) {
 		s := r.Servers[c]
@@ -141,7 +142,8 @@ func spread(format string, v []float64) string {
 // details writes the table of all figures.
 func (r *Report) details(b *strings.Builder) {
 	b.WriteString("## Figures\n\n")
-	row(b, "line", "server", "records/s", "MB/s", "p50 ms", "p99 ms", "p99.9 ms", "CPU µs/request", "generator's µs/request", "CPU s/GB", "memory MB", "written/byte", "disk MB", "warm-up steps", "rounds")
+	row(b, "line", "server", "records/s", "MB/s", "p50 ms", "p99 ms", "p99.9 ms", "CPU µs/request", "generator's µs/request",
+		"CPU s/GB", "memory MB", "written/byte", "disk MB", "warm-up steps", "rounds")
 	rule(b, 15)
 	for i := range r.Lines {
 		l := &r.Lines[i]
@@ -151,7 +153,8 @@ func (r *Report) details(b *strings.Builder) {
 				med("%.2f", p50), med("%.2f", p99), med("%.2f", p999), med("%.1f", Sample.CPUPerRequest),
 				med("%.1f", Sample.ClientPerRequest), med("%.2f", Sample.CPUPerGB),
 				med("%.0f", func(s Sample) float64 { return float64(s.Resident) / 1e6 }), med("%.2f", Sample.WrittenPerByte),
-				med("%.0f", func(s Sample) float64 { return float64(s.DiskUsed) / 1e6 }), fmt.Sprint(len(r.Warmups[l.Name][c])), fmt.Sprint(len(l.Samples[c])))
+				med("%.0f", func(s Sample) float64 { return float64(s.DiskUsed) / 1e6 }),
+				fmt.Sprint(len(r.Warmups[l.Name][c])), fmt.Sprint(len(l.Samples[c])))
 		}
 	}
 	b.WriteString("\n")

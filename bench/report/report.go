@@ -132,7 +132,13 @@ func New(ctx context.Context, dir, root, title, columns string, extent Extent) *
 		commit = strings.TrimSpace(string(out))
 	}
 	return &Report{
-		Time: time.Now().UTC(), Commit: commit, Title: title, Columns: columns, Options: extent.String(), Machine: measureMachine(dir), Servers: map[string]Server{},
+		Time:    time.Now().UTC(),
+		Commit:  commit,
+		Title:   title,
+		Columns: columns,
+		Options: extent.String(),
+		Machine: measureMachine(dir),
+		Servers: map[string]Server{},
 		Partial: slices.Clone(extent.Partial),
 	}
 }

@@ -103,7 +103,8 @@ func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
 		cells = append(cells, c)
 		if l.Setup != nil {
 			var cleanup func() error
-			if c.work, cleanup, c.err = l.Setup(ctx, t); c.err == nil {
+			c.work, cleanup, c.err = l.Setup(ctx, t)
+			if c.err == nil {
 				defer func() {
 					if err := cleanup(); err != nil {
 						r.report.Note("%s on %s: clean up: %v", l.Name, t.Column, err)
@@ -238,7 +239,8 @@ type usage struct {
 }
 
 func (t Target) usage() (u usage, err error) {
-	if u.Usage, err = t.Server.Usage(); err == nil && t.countAllocations {
+	u.Usage, err = t.Server.Usage()
+	if err == nil && t.countAllocations {
 		u.allocations, u.allocatedBytes, err = t.Server.Allocated()
 	}
 	return u, err

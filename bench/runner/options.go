@@ -51,7 +51,8 @@ func newOptions(f *flag.FlagSet) *Options {
 	f.IntVar(&o.Rounds, "rounds", 3, "measurements of each line on each server")
 	f.DurationVar(&o.Duration, "duration", 2*time.Second, "measured time of a round")
 	f.DurationVar(&o.Warmup, "warmup", 500*time.Millisecond, "unmeasured time at the start of each round, in addition to the line's warm-up")
-	f.DurationVar(&o.FirstWarmup, "first-warmup", 30*time.Second, "minimum warm-up of each server on its first line, and on lines that use another part of it")
+	f.DurationVar(&o.FirstWarmup, "first-warmup", 30*time.Second,
+		"minimum warm-up of each server on its first line, and on lines that use another part of it")
 	f.DurationVar(&o.maxWarmup, "max-warmup", 30*time.Minute, "end a warm-up after this time even if the server is still getting faster; 0 skips warm-ups")
 	f.DurationVar(&o.Budget, "budget", 0, "approximate time for all lines: shortens warm-ups, and skips rounds after the first")
 	f.StringVar(&o.binary, "binary", "", "measure this polylog binary instead of building the checkout")

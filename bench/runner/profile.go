@@ -29,7 +29,8 @@ func profiled(dir, line string, work Load) Load {
 				return
 			}
 			stop, err := t.Server.Profile(filepath.Join(dir, notInFileName.ReplaceAllString(line, "-")+".perf"))
-			if <-ended; err == nil {
+			<-ended
+			if err == nil {
 				err = stop()
 			}
 			recorded <- err

@@ -126,7 +126,8 @@ func (c *Comparison) run(ctx context.Context, o *Options) (err error) {
 // start builds Polylog and starts all servers, Polylog first.
 func (r *run) start(ctx context.Context, c *Comparison, dir string) (err error) {
 	o := r.options
-	if o.program = o.binary; o.program == "" {
+	o.program = o.binary
+	if o.program == "" {
 		if o.program, err = peer.BuildPolylog(o.root, filepath.Join(dir, "bin")); err != nil {
 			return err
 		}
@@ -146,7 +147,13 @@ func (r *run) start(ctx context.Context, c *Comparison, dir string) (err error) 
 		}
 		r.servers = append(r.servers, s)
 		for _, column := range p.Columns {
-			r.targets = append(r.targets, Target{Column: column, Server: s, StartAnother: start, warmupFactor: p.WarmupFactor, countAllocations: c.CountAllocations})
+			r.targets = append(r.targets, Target{
+				Column:           column,
+				Server:           s,
+				StartAnother:     start,
+				warmupFactor:     p.WarmupFactor,
+				countAllocations: c.CountAllocations,
+			})
 		}
 		described, err := c.describe(ctx, s)
 		if err != nil {

@@ -79,7 +79,12 @@ func (p *polylog) publishLater(queue, value string, delay int64) {
 	}
 	done := make(chan error, 1) // it may be answered before Publish returns
 	to := p.s.Broker().Queue("/", queue)
-	p.s.Broker().Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{to}, Info: queues.BatchInfo{Delay: delay}, Done: func(x *queues.Publish) { done <- x.Err }})
+	p.s.Broker().Queues.Publish(&queues.Publish{
+		Batch:   batch,
+		Targets: []*queues.Queue{to},
+		Info:    queues.BatchInfo{Delay: delay},
+		Done:    func(x *queues.Publish) { done <- x.Err },
+	})
 	if err := <-done; err != nil {
 		p.t.Fatal(err)
 	}
@@ -93,7 +98,8 @@ func TestDefinitionsByCommandLine(t *testing.T) {
 	p.want("queue create dead a//b", "", "queue dead created\nqueue a//b created\n")
 	p.want("queue create work --dead-letter-queue dead --max-priority 5 --ttl 1h -a x-overflow=drop-head", "", "queue work created")
 	p.want("queue create dead", "", "queue dead exists already")
-	p.want("queue describe work -o yaml", "", "x-dead-letter-routing-key: dead", "x-message-ttl: 3600000", "x-overflow: drop-head", "durable: true")
+	p.want("queue describe work -o yaml", "", "x-dead-letter-routing-key: dead", "x-message-ttl: 3600000",
+		"x-overflow: drop-head", "durable: true")
 	p.want("exchange create orders --type topic", "", "exchange orders created")
 	p.want("binding create orders work dead --key order.#", "", "queue work bound\nqueue dead bound\n")
 	p.want("binding create amq.fanout orders --to-exchange", "", "exchange orders bound")
@@ -181,7 +187,8 @@ func TestConnectionsByCommandLine(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list) != 1 {
 		t.Fatalf("%v in %s", err, out)
 	}
-	if _, errs, code := p.run("", "connection", "close", list[0].Name, "nobody"); code != 4 || !strings.Contains(errs, "connection nobody: ") || !strings.Contains(errs, "nothing was changed") {
+	_, errs, code := p.run("", "connection", "close", list[0].Name, "nobody")
+	if code != 4 || !strings.Contains(errs, "connection nobody: ") || !strings.Contains(errs, "nothing was changed") {
 		t.Errorf("one that is not there: exit %d, %s", code, errs)
 	}
 	if out, errs, code := p.run("", "connection", "close", list[0].Name); code != 0 || out != "connection "+list[0].Name+" closed\n" {
@@ -238,7 +245,11 @@ func TestRedriveInSteps(t *testing.T) {
 	}
 	done := make(chan error, 1) // it may be answered before Publish returns
 	for range 250 {
-		p.s.Broker().Queues.Publish(&queues.Publish{Batch: bytes.Clone(batch), Targets: []*queues.Queue{p.s.Broker().Queue("/", "dead")}, Done: func(x *queues.Publish) { done <- x.Err }})
+		p.s.Broker().Queues.Publish(&queues.Publish{
+			Batch:   bytes.Clone(batch),
+			Targets: []*queues.Queue{p.s.Broker().Queue("/", "dead")},
+			Done:    func(x *queues.Publish) { done <- x.Err },
+		})
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -305,7 +316,8 @@ func TestDefinitionsTravel(t *testing.T) {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 	to.want("queue describe taken", "")
-	to.want("definitions import - --skip-unsupported", `{"parameters":[{"vhost":"/","component":"shovel","name":"s","value":{}}]}`, "shovel 's' in vhost '/'")
+	to.want("definitions import - --skip-unsupported",
+		`{"parameters":[{"vhost":"/","component":"shovel","name":"s","value":{}}]}`, "shovel 's' in vhost '/'")
 	for want, args := range map[string][]string{
 		"is not JSON":  {"definitions", "import", "-"},
 		"no such file": {"definitions", "import", "nowhere.json"},

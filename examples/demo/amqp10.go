@@ -9,7 +9,10 @@ import (
 
 // bookkeeper accepts, over AMQP 1.0, the invoices that the shovel has moved to its vhost.
 func bookkeeper(ctx context.Context, s *server) error {
-	conn, err := amqp10.Dial(ctx, "amqp://guest:guest@"+s.at["amqp"], &amqp10.ConnOptions{ContainerID: "bookkeeper", HostName: "vhost:accounting"})
+	conn, err := amqp10.Dial(ctx, "amqp://guest:guest@"+s.at["amqp"], &amqp10.ConnOptions{
+		ContainerID: "bookkeeper",
+		HostName:    "vhost:accounting",
+	})
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}

@@ -47,7 +47,8 @@ func warehouse(ctx context.Context, s *server) error {
 	if err != nil {
 		return err
 	}
-	client, err := kafkaClient(ctx, s, "warehouse", kgo.ConsumerGroup("warehouse"), kgo.ConsumeTopics("orders"), kgo.AutoCommitInterval(time.Second))
+	client, err := kafkaClient(ctx, s, "warehouse", kgo.ConsumerGroup("warehouse"),
+		kgo.ConsumeTopics("orders"), kgo.AutoCommitInterval(time.Second))
 	if err != nil {
 		return err
 	}

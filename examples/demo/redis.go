@@ -25,7 +25,12 @@ func packer(ctx context.Context, s *server) error {
 	client := redis.NewClient(&redis.Options{Addr: s.at["redis"], ClientName: "packer"})
 	defer func() { _ = client.Close() }()
 	for {
-		streams, err := client.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "packers", Consumer: "packer", Streams: []string{"shipments", ">"}, Count: 10}).Result()
+		streams, err := client.XReadGroup(ctx, &redis.XReadGroupArgs{
+			Group:    "packers",
+			Consumer: "packer",
+			Streams:  []string{"shipments", ">"},
+			Count:    10,
+		}).Result()
 		if err != nil {
 			return fmt.Errorf("XREADGROUP: %w", err)
 		}

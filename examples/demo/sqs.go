@@ -26,7 +26,10 @@ func awsConfig(s *server) aws.Config {
 func notifier(ctx context.Context, s *server) error {
 	client := sns.NewFromConfig(awsConfig(s))
 	for o := range orders(ctx) {
-		_, err := client.Publish(ctx, &sns.PublishInput{TopicArn: new("arn:aws:sns:us-east-1:000000000000:confirmations"), Message: new(string(toJSON(o)))})
+		_, err := client.Publish(ctx, &sns.PublishInput{
+			TopicArn: new("arn:aws:sns:us-east-1:000000000000:confirmations"),
+			Message:  new(string(toJSON(o))),
+		})
 		if err != nil {
 			return err
 		}

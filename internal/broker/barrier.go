@@ -31,7 +31,8 @@ func (b *Broker) ReadBarrier(id record.ShardID, done func(error)) { b.node.ReadB
 // another node is not reported as missing. With an error the answer is unknown: ErrUnavailable,
 // ErrClosed. Lookup blocks, so it must not be called on a shard's loop.
 func (b *Broker) Lookup(find func() bool) (found bool, err error) {
-	if found = find(); found || !b.Replicated(record.MetadataShard) {
+	found = find()
+	if found || !b.Replicated(record.MetadataShard) {
 		return found, nil
 	}
 	if err := b.Metadata.AwaitDefinitions(); err != nil {

@@ -218,7 +218,8 @@ func (b *Broker) cachedNodes(members *member.Snapshot) *nodeCache {
 		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // if none is configured, the address that the client connected to is used
 			n.Addresses = b.opts.Nodes[0].Addresses
 		}
-		if seen.nodes = append(seen.nodes, n); m.ID != b.opts.Node {
+		seen.nodes = append(seen.nodes, n)
+		if m.ID != b.opts.Node {
 			seen.others = append(seen.others, m.ID)
 		}
 	}

@@ -37,7 +37,8 @@ const IncarnationTimeout = metadata.IncarnationTimeout
 // returned.
 func (b *Broker) WhileController(ctx context.Context, run func(context.Context)) {
 	await := func(leads bool) {
-		for changed := b.controller.Watch(); ctx.Err() == nil && (b.Metadata.Controller() == b.NodeID()) != leads; changed = b.controller.Watch() {
+		for changed := b.controller.Watch(); ctx.Err() == nil &&
+			(b.Metadata.Controller() == b.NodeID()) != leads; changed = b.controller.Watch() {
 			select {
 			case <-changed:
 			case <-ctx.Done():

@@ -61,7 +61,8 @@ func (m channelMarks) Raise(to record.NodeID, p pubsub.Position, done func(error
 	put := &item.Put{Key: markKey(m.b.NodeID(), to), Value: codec.AppendUvarint(codec.AppendUvarint(nil, p.Incarnation), p.Sequence)}
 	m.b.Items.FreshItem(put.Key, true, func(was *item.Item, failure error) {
 		old, err := decodeMark(was)
-		if err = cmp.Or(failure, err); err != nil || !old.Before(p) {
+		err = cmp.Or(failure, err)
+		if err != nil || !old.Before(p) {
 			done(err)
 			return
 		}

@@ -35,7 +35,8 @@ func (r *readiness) led(id record.ShardID) {
 	if !r.waiting[id] {
 		return
 	}
-	if delete(r.waiting, id); len(r.waiting) == 0 {
+	delete(r.waiting, id)
+	if len(r.waiting) == 0 {
 		close(r.done)
 	}
 }

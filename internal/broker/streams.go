@@ -74,7 +74,11 @@ func keyDeleter(client shard.Client, t *shard.Topic, ofRedisStream metadata.Disp
 // DeletingClient returns the client with which a principal deletes topics, queues and streams. It may delete a
 // mirror's copy if the principal is an administrator.
 func (b *Broker) DeletingClient(client shard.Client, who access.Principal, how metadata.Disposal) shard.Client {
-	return metadata.Deleter{Client: client, Disposal: how, ManagesMirrors: b.Authorize(who, access.Admin, access.Resource{Type: access.Cluster}) == nil}
+	return metadata.Deleter{
+		Client:         client,
+		Disposal:       how,
+		ManagesMirrors: b.Authorize(who, access.Admin, access.Resource{Type: access.Cluster}) == nil,
+	}
 }
 
 // NewBundle returns an empty bundle of changes to one shard.

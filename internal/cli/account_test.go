@@ -51,7 +51,8 @@ func TestDescribeShowsWhereMessagesWent(t *testing.T) {
 	for s.Broker().Queue("", "patient").Stats().DeadLettering < 2 {
 		runtime.Gosched()
 	}
-	run("queue describe patient", "at-least-once", "dying 2", "stuck the oldest dead letter stays in the queue: it has no target", "RECEIVED 3 held 3")
+	run("queue describe patient", "at-least-once", "dying 2",
+		"stuck the oldest dead letter stays in the queue: it has no target", "RECEIVED 3 held 3")
 	run("policy set keep ^patient$ dead-letter-strategy=always")
 	run("queue describe patient", "has no valid dead-letter-strategy")
 	run("topic create log -p 1")

@@ -28,7 +28,8 @@ func (s *served) fields(prefix string, args ...string) []string {
 func TestTopicAlter(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "a", "-c", "retention.bytes=1000000")
-	if out := s.ok("", "topic", "alter", "a", "-c", "retention.ms=5000", "--reset", "retention.bytes", "-p", "3", "--dry-run"); out != "topic a would be changed\n" {
+	if out := s.ok("", "topic", "alter", "a", "-c", "retention.ms=5000",
+		"--reset", "retention.bytes", "-p", "3", "--dry-run"); out != "topic a would be changed\n" {
 		t.Errorf("dry run: %q", out)
 	}
 	if out := s.ok("", "topic", "describe", "a"); strings.Contains(out, "retention.ms") || !strings.Contains(out, "retention.bytes") {
@@ -67,7 +68,8 @@ func TestTopicTrim(t *testing.T) {
 	if out := s.ok("", "consume", "t", "-e"); out != "" {
 		t.Errorf("left: %q", out)
 	}
-	if _, errs, code := s.run("", "topic", "trim", "t", "--before", "9"); code != command.ExitRefused || !strings.Contains(errs, "offset 9 ") || !strings.Contains(errs, "OFFSET_OUT_OF_RANGE") {
+	_, errs, code := s.run("", "topic", "trim", "t", "--before", "9")
+	if code != command.ExitRefused || !strings.Contains(errs, "offset 9 ") || !strings.Contains(errs, "OFFSET_OUT_OF_RANGE") {
 		t.Errorf("beyond the end: exit %d, %q", code, errs)
 	}
 }
@@ -96,7 +98,8 @@ func TestGroupSeek(t *testing.T) {
 	if got := committed(); got != "4" {
 		t.Errorf("beyond the end: %s", got)
 	}
-	if _, errs, code := s.run("", "group", "seek", "g", "--to", "start", "--shift", "1"); code != command.ExitUsage || !strings.Contains(errs, "one of --to and --shift") {
+	_, errs, code := s.run("", "group", "seek", "g", "--to", "start", "--shift", "1")
+	if code != command.ExitUsage || !strings.Contains(errs, "one of --to and --shift") {
 		t.Errorf("both: exit %d, %q", code, errs)
 	}
 	s.ok("", "group", "delete", "g", "--topic", "t")

@@ -127,7 +127,8 @@ func TestConfigCommands(t *testing.T) {
 		{[]string{"--amqp-listen", taken}, command.ExitFailed, "kafka.listen has the address " + taken + " too"},
 		{[]string{"--http-tls-listen", "127.0.0.1:0", "--http-tls-cert", "none.pem", "--http-tls-key", "none.pem"}, command.ExitFailed, "none.pem"},
 	} {
-		if _, errs, code := run(t, environ, append([]string{"config", "check", "--kafka-listen", taken}, c.flags...)...); code != c.code || !strings.Contains(errs, c.says) {
+		_, errs, code := run(t, environ, append([]string{"config", "check", "--kafka-listen", taken}, c.flags...)...)
+		if code != c.code || !strings.Contains(errs, c.says) {
 			t.Errorf("config check %v of a busy port: exit %d, %s", c.flags, code, errs)
 		}
 	}
@@ -150,7 +151,8 @@ func TestConfigCommands(t *testing.T) {
 
 // The YAML that config print writes loads as the same settings.
 func TestPrintedConfigIsAFile(t *testing.T) {
-	printed, _, code := run(t, []string{"POLYLOG_KAFKA_LISTEN=127.0.0.1:19092", "POLYLOG_DISK_WARN_FREE=3GiB"}, "config", "print", "-o", "yaml")
+	printed, _, code := run(t, []string{"POLYLOG_KAFKA_LISTEN=127.0.0.1:19092", "POLYLOG_DISK_WARN_FREE=3GiB"},
+		"config", "print", "-o", "yaml")
 	if code != 0 {
 		t.Fatalf("exit %d", code)
 	}

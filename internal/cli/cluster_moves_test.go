@@ -48,9 +48,16 @@ func TestCommandsFollowMoves(t *testing.T) {
 		{Shard: 7, From: 4, Reason: "retire", State: apitypes.MoveBlocked, Why: "no room"},
 		{Shard: 8, From: 4, To: 1, Reason: "retire", State: apitypes.MoveRunning, CopiedBytes: 1 << 20, Bytes: 4 << 20},
 	}}
-	gone := apitypes.Cluster{Node: 1, Nodes: []apitypes.ClusterNode{first}, Shards: []apitypes.ClusterShard{{ID: 8, Voters: []uint64{1, 2, 3}}}}
+	gone := apitypes.Cluster{
+		Node:   1,
+		Nodes:  []apitypes.ClusterNode{first},
+		Shards: []apitypes.ClusterShard{{ID: 8, Voters: []uint64{1, 2, 3}}},
+	}
 	busy := apitypes.Cluster{Nodes: staying.Nodes, Shards: []apitypes.ClusterShard{{}, {ID: 1, Load: &apitypes.ShardLoad{
-		Written: 3 << 20, Read: 5 << 20, Commands: 777, Busiest: []apitypes.PartitionLoad{{Topic: "orders", Partition: 2, Bytes: 7 << 20}, {Tenant: "shop", Topic: "q"}},
+		Written:  3 << 20,
+		Read:     5 << 20,
+		Commands: 777,
+		Busiest:  []apitypes.PartitionLoad{{Topic: "orders", Partition: 2, Bytes: 7 << 20}, {Tenant: "shop", Topic: "q"}},
 	}}}}
 	starting := apitypes.Cluster{Health: apitypes.ClusterStarting}
 	type states = []apitypes.Cluster

@@ -13,11 +13,14 @@ import (
 var (
 	// destructiveVerbs name the commands that delete, move, copy or overwrite something.
 	destructiveVerbs = []string{
-		"ack", "allow", "alter", "alter-subscription", "cancel", "claim", "clear", "close", "copy", "delete", "delete-consumer", "deny", "import", "merge", "now",
+		"ack", "allow", "alter", "alter-subscription", "cancel", "claim", "clear", "close",
+		"copy", "delete", "delete-consumer", "deny", "import", "merge", "now",
 		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "subscribe", "take-over", "trim", "unsubscribe",
 	}
 	// selectorFlags name the flags that select what such a command acts on.
-	selectorFlags = []string{"apply-to", "default", "exchange", "filter", "from", "group", "name", "stream", "timeline", "topic", "transactional-id", "vhost"}
+	selectorFlags = []string{
+		"apply-to", "default", "exchange", "filter", "from", "group", "name", "stream", "timeline", "topic", "transactional-id", "vhost",
+	}
 )
 
 // checkEmptyFlags returns a usage error if a destructive command is given an empty selector. That

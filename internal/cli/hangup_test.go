@@ -23,7 +23,8 @@ func TestServerSurvivesSIGHUP(t *testing.T) {
 		defer w.Close()
 		app := &App{Version: "test", Out: w, Err: w}
 		code <- app.Run(ctx, []string{
-			"serve", "--data-dir", t.TempDir(), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=", "--aws-listen=", "--redis-listen=", "--registry-listen=", "--sql-listen=", "--http-listen=",
+			"serve", "--data-dir", t.TempDir(), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=",
+			"--aws-listen=", "--redis-listen=", "--registry-listen=", "--sql-listen=", "--http-listen=",
 		})
 	}()
 	logged := false

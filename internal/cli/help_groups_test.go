@@ -13,7 +13,8 @@ import (
 func TestHelpGroupsEveryCommand(t *testing.T) {
 	var out strings.Builder
 	code := (&App{Out: &out, Err: &out}).Run(t.Context(), []string{"--help"})
-	if help := out.String(); code != command.ExitOK || !strings.Contains(help, "Get started:\n  consume") || strings.Contains(help, "Additional Commands") {
+	help := out.String()
+	if code != command.ExitOK || !strings.Contains(help, "Get started:\n  consume") || strings.Contains(help, "Additional Commands") {
 		t.Errorf("exit code %d; every command must be in helpGroups:\n%s", code, help)
 	}
 }

@@ -27,13 +27,20 @@ func TestNamesFromTheServer(t *testing.T) {
 	}))
 	defer s.Close()
 	environ := []string{command.HTTPEnv + "=" + s.URL}
-	for command, want := range map[string]bool{"queue describe": true, "queue redrive": true, "schedule list": true, "queue create": false, "exchange delete": false} {
+	for command, want := range map[string]bool{
+		"queue describe":  true,
+		"queue redrive":   true,
+		"schedule list":   true,
+		"queue create":    false,
+		"exchange delete": false,
+	} {
 		out, _, _ := run(t, environ, append(append([]string{"__complete"}, strings.Fields(command)...), "")...)
 		if got := strings.Contains(out, "failed\nwork\n"); got != want {
 			t.Errorf("%s: %q", command, out)
 		}
 	}
-	if _, errs, code := run(t, environ, "queue", "describe", "wrk"); code != command.ExitNotFound || !strings.Contains(errs, "'polylog queue list' shows the existing ones") {
+	_, errs, code := run(t, environ, "queue", "describe", "wrk")
+	if code != command.ExitNotFound || !strings.Contains(errs, "'polylog queue list' shows the existing ones") {
 		t.Errorf("exit %d: %s", code, errs)
 	}
 }
@@ -57,7 +64,8 @@ func TestRefusals(t *testing.T) {
 		{"ftp://x", "", "--http takes host:port or a URL", command.ExitUsage},
 	} {
 		answer = x.answer
-		if _, errs, code := run(t, []string{command.HTTPEnv + "=" + x.server}, "queue", "create", "q"); code != x.code || !strings.Contains(errs, x.says) {
+		_, errs, code := run(t, []string{command.HTTPEnv + "=" + x.server}, "queue", "create", "q")
+		if code != x.code || !strings.Contains(errs, x.says) {
 			t.Errorf("%s %s: exit %d: %s", x.server, x.answer, code, errs)
 		}
 	}

@@ -13,7 +13,15 @@ import (
 )
 
 func TestRevokeReportsWhatItRemoved(t *testing.T) {
-	stored := []apitypes.Rule{{PrincipalType: "Group", Principal: "ops", Permission: "allow", Operation: "read", Resource: "topic", Name: "t", Host: "*"}}
+	stored := []apitypes.Rule{{
+		PrincipalType: "Group",
+		Principal:     "ops",
+		Permission:    "allow",
+		Operation:     "read",
+		Resource:      "topic",
+		Name:          "t",
+		Host:          "*",
+	}}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			_ = json.NewEncoder(w).Encode(stored)

@@ -26,9 +26,11 @@ func TestSystemdIsTold(t *testing.T) {
 	go func() {
 		app := &App{Version: "test", Out: &out, Err: &errs}
 		c := app.Run(ctx, []string{
-			"serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=", "--aws-listen=", "--redis-listen=", "--registry-listen=", "--sql-listen=", "--http-listen=",
+			"serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=",
+			"--aws-listen=", "--redis-listen=", "--registry-listen=", "--sql-listen=", "--http-listen=",
 		})
-		if code <- c; c != command.ExitOK {
+		code <- c
+		if c != command.ExitOK {
 			socket.Close() // unblocks the test, which waits for a notification
 		}
 	}()

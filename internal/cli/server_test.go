@@ -71,14 +71,16 @@ func TestTopics(t *testing.T) {
 	if !strings.Contains(out, "retention.ms   1000") || !strings.Contains(out, "2           1        0       0     0") {
 		t.Errorf("describe:\n%s", out)
 	}
-	if wide := s.ok("", "topic", "describe", "a", "-o", "wide"); !strings.Contains(wide, "cleanup.policy") || strings.Contains(out, "cleanup.policy") {
+	wide := s.ok("", "topic", "describe", "a", "-o", "wide")
+	if !strings.Contains(wide, "cleanup.policy") || strings.Contains(out, "cleanup.policy") {
 		t.Errorf("defaults belong into the wide form alone:\n%s\n%s", out, wide)
 	}
 	var d struct {
 		Name       string
 		Partitions []any
 	}
-	if err := json.Unmarshal([]byte(s.ok("", "topic", "describe", "a", "-o", "json")), &d); err != nil || d.Name != "a" || len(d.Partitions) != 3 {
+	err := json.Unmarshal([]byte(s.ok("", "topic", "describe", "a", "-o", "json")), &d)
+	if err != nil || d.Name != "a" || len(d.Partitions) != 3 {
 		t.Errorf("as JSON: %+v, %v", d, err)
 	}
 	s.ok("", "topic", "delete", "a", "--permanent")
@@ -134,7 +136,8 @@ func TestProduceConsume(t *testing.T) {
 	if _, errs, code := s.run("", "consume", "t", "-e", "-o", "1"); code != command.ExitRefused || !strings.Contains(errs, "(kept: 2 to 3)") {
 		t.Errorf("an offset that is gone: exit %d, %s", code, errs)
 	}
-	if out, errs, code := s.run("", "topic", "delete", "t", "--dry-run"); code != 0 || !strings.Contains(out, "1 offset in 1 partition") || !strings.Contains(errs, "--http") {
+	out, errs, code := s.run("", "topic", "delete", "t", "--dry-run")
+	if code != 0 || !strings.Contains(out, "1 offset in 1 partition") || !strings.Contains(errs, "--http") {
 		t.Errorf("dry run: exit %d, %s%s", code, out, errs)
 	}
 }
@@ -160,7 +163,8 @@ func TestProduceFiles(t *testing.T) {
 	if out := s.ok("", "consume", "null", "-e", "-f", "%K %V"); out != "1 -1" {
 		t.Errorf("tombstone: %q", out)
 	}
-	if _, errs, code := s.run("", "produce", "lines", filepath.Join(dir, "three")); code != command.ExitFailed || !strings.Contains(errs, "three") {
+	_, errs, code := s.run("", "produce", "lines", filepath.Join(dir, "three"))
+	if code != command.ExitFailed || !strings.Contains(errs, "three") {
 		t.Errorf("a missing file: exit %d, %s", code, errs)
 	}
 }
@@ -225,7 +229,8 @@ func TestPasswordIsNotNormalised(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ok("", "topic", "list", "-u", "ann:m²")
-	if _, errs, code := s.run("", "topic", "list", "-u", "ann:m2"); code != command.ExitRefused || !strings.Contains(errs, "logging in: wrong user or password") {
+	_, errs, code := s.run("", "topic", "list", "-u", "ann:m2")
+	if code != command.ExitRefused || !strings.Contains(errs, "logging in: wrong user or password") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }

@@ -31,7 +31,11 @@ func sent(t *testing.T, args ...string) (body, errs string) {
 // 'user create' sends null tags without --tag, so that the server keeps the user's tags, and
 // otherwise a list that replaces them.
 func TestUserCreateKeepsTags(t *testing.T) {
-	for want, flags := range map[string][]string{`"tags":null`: nil, `"tags":["monitoring"]`: {"--tag", "monitoring"}, `"tags":[]`: {"--tag", ""}} {
+	for want, flags := range map[string][]string{
+		`"tags":null`:           nil,
+		`"tags":["monitoring"]`: {"--tag", "monitoring"},
+		`"tags":[]`:             {"--tag", ""},
+	} {
 		if body, _ := sent(t, append([]string{"user", "create", "ops"}, flags...)...); !strings.Contains(body, want) {
 			t.Errorf("user create %q sends %s, want %s", flags, body, want)
 		}

@@ -69,7 +69,8 @@ func (o *Operator) DescribeRemoval(from *shard.Partition, r removal.Range) apity
 	if t := from.Topic(); t != nil {
 		out.Topic = t.Name
 	}
-	if t := o.broker.TopicOfPartition(r.Target); t != nil && t.Tenant == o.Tenant && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
+	t := o.broker.TopicOfPartition(r.Target)
+	if t != nil && t.Tenant == o.Tenant && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
 		out.Target = t.Name
 	}
 	return out

@@ -128,7 +128,12 @@ func (d *Definer) CreateRedisStream(ctx context.Context, vhost, name string) (*s
 			d.broker.CreateStream(d.client, vhost, name, func(t *shard.Topic, _ bool, err error) { done(t, err) })
 		})
 	}
-	err := d.draft.DeclareQueue(&broker.QueueSpec{Tenant: vhost, Name: name, Durable: true, Arguments: route.AppendText(nil, "x-queue-type", "stream")})
+	err := d.draft.DeclareQueue(&broker.QueueSpec{
+		Tenant:    vhost,
+		Name:      name,
+		Durable:   true,
+		Arguments: route.AppendText(nil, "x-queue-type", "stream"),
+	})
 	if t := d.TopicOf(vhost, name); t != nil {
 		return t, nil
 	}

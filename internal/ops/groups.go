@@ -203,7 +203,8 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker, silent Silent) ([]
 		all = append(all, some...)
 	}
 	slices.SortFunc(all, func(a, b Group) int {
-		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Partition, b.Partition))
+		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name),
+			cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all, nil
 }

@@ -67,7 +67,8 @@ func setBounds(ctx context.Context, b *broker.Broker, groups []Group) error {
 		for j := range groups[i].Positions {
 			p := &groups[i].Positions[j]
 			bounds, _ := p.Log.LastBounds()
-			if p.Start, p.End = int64(bounds.Start), int64(bounds.High); groups[i].Kind == Kafka {
+			p.Start, p.End = int64(bounds.Start), int64(bounds.High)
+			if groups[i].Kind == Kafka {
 				p.facts.Start, p.facts.End = p.Start, p.End
 				if err := p.measure(ctx, b); err != nil {
 					return err
@@ -81,7 +82,9 @@ func setBounds(ctx context.Context, b *broker.Broker, groups []Group) error {
 // measure computes the progress of a committed offset whose bounds are known.
 func (p *Position) measure(ctx context.Context, b *broker.Broker) error {
 	if p.facts.Progress().BelowStart {
-		end, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { b.Groups.RemovedEnd(p.Log, record.Offset(p.Start), done) })
+		end, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) {
+			b.Groups.RemovedEnd(p.Log, record.Offset(p.Start), done)
+		})
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,9 @@ import (
 )
 
 // InspectStream waits for a copy of a Redis stream's state.
-func InspectStream(ctx context.Context, b *broker.Broker, log *shard.Partition, what redisgroups.Selection) (*redisgroups.StreamInfo, error) {
+func InspectStream(
+	ctx context.Context, b *broker.Broker, log *shard.Partition, what redisgroups.Selection,
+) (*redisgroups.StreamInfo, error) {
 	return broker.AwaitValueContext(ctx, func(done func(*redisgroups.StreamInfo, error)) { b.RedisGroups.Inspect(log, what, done) })
 }
 
@@ -63,7 +65,9 @@ func (m *Meter) RedisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 
 // pendingFor returns how long an entry has been pending. Only its last delivery is recorded, so an entry that was
 // claimed or released counts from its append. Otherwise one that fails at each consumer would always look new.
-func (m *Meter) pendingFor(b *broker.Broker, log *shard.Partition, e *redisgroups.PendingEntry, start record.Offset) (waited time.Duration) {
+func (m *Meter) pendingFor(
+	b *broker.Broker, log *shard.Partition, e *redisgroups.PendingEntry, start record.Offset,
+) (waited time.Duration) {
 	if e.Delivered > 0 {
 		waited = max(m.Now().Sub(TimeOf(e.Delivered)), 0)
 	}
@@ -80,7 +84,12 @@ func redisGroup(log *shard.Partition, from *redisgroups.GroupInfo, ends *redisst
 	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name, Stream: t.Name, Partition: log.Number()}, Kind: Redis, Leader: log.Leader()}
 	p := Position{Topic: t.Name, Number: log.Number(), Log: log, Pending: int64(from.Pending), MissedAt: TimeOf(from.Missed.At)}
 	p.Start, p.End = int64(ends.Start), int64(ends.End)
-	p.facts = lag.Partition{Committed: int64(max(from.Position.Unread(ends), from.Missed.CountedTo)), Start: p.Start, End: p.End, Counted: from.Missed.Count}
+	p.facts = lag.Partition{
+		Committed: int64(max(from.Position.Unread(ends), from.Missed.CountedTo)),
+		Start:     p.Start,
+		End:       p.End,
+		Counted:   from.Missed.Count,
+	}
 	g.Positions = []Position{p}
 	for _, c := range from.Consumers {
 		g.Members = append(g.Members, Member{ID: c.Name, Client: c.Name, Pending: c.Pending, Seen: time.UnixMilli(int64(c.Seen))})

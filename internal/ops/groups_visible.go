@@ -96,7 +96,14 @@ func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
 	}
 	for _, p := range g.Positions {
 		d.Partitions = append(d.Partitions, apitypes.GroupPartition{
-			Topic: p.Topic, Partition: p.Number, Committed: p.Committed(), End: p.End, Lag: p.Lag, LagSeconds: p.Behind.Seconds(), Missed: p.Missed, Client: p.Member,
+			Topic:      p.Topic,
+			Partition:  p.Number,
+			Committed:  p.Committed(),
+			End:        p.End,
+			Lag:        p.Lag,
+			LagSeconds: p.Behind.Seconds(),
+			Missed:     p.Missed,
+			Client:     p.Member,
 		})
 	}
 	d.SettingsHidden = g.Kind != Redis && !o.MaySeeSettings(access.Group, g.Name)

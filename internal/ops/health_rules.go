@@ -46,7 +46,11 @@ func HealthRuleKey(r *health.Rule) metadata.ParameterKey {
 		identity = codec.AppendBytes(identity, part)
 	}
 	sum := sha256.Sum256(identity)
-	return metadata.ParameterKey{Component: HealthRuleComponent, Tenant: cmp.Or(r.Object.Vhost, metadata.DefaultTenant), Name: hex.EncodeToString(sum[:])}
+	return metadata.ParameterKey{
+		Component: HealthRuleComponent,
+		Tenant:    cmp.Or(r.Object.Vhost, metadata.DefaultTenant),
+		Name:      hex.EncodeToString(sum[:]),
+	}
 }
 
 // HealthRules returns the rules of all vhosts, sorted, and with the expired mutes that are still stored. It checks no
@@ -68,21 +72,27 @@ func HealthRules(b *broker.Broker) (all []health.Rule) {
 	}
 	slices.SortFunc(all, func(x, y health.Rule) int {
 		a, b := &x.Object, &y.Object
-		return cmp.Or(cmp.Compare(a.Vhost, b.Vhost), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream), cmp.Compare(x.Mute, y.Mute))
+		return cmp.Or(cmp.Compare(a.Vhost, b.Vhost), cmp.Compare(a.Kind, b.Kind),
+			cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream), cmp.Compare(x.Mute, y.Mute))
 	})
 	return all
 }
 
 // ReadHealthRule validates a rule of a vhost. A temporary one begins now. Its errors are Invalid.
 func ReadHealthRule(vhost string, asked *apitypes.HealthRule, now time.Time) (health.Rule, error) {
-	r := health.Rule{Object: health.Object{Kind: health.Kind(asked.Kind), Name: asked.Name, Stream: asked.Stream}, Mute: health.Code(asked.Mute), Reason: asked.Reason}
+	r := health.Rule{
+		Object: health.Object{Kind: health.Kind(asked.Kind), Name: asked.Name, Stream: asked.Stream},
+		Mute:   health.Code(asked.Mute),
+		Reason: asked.Reason,
+	}
 	var lasts time.Duration
 	for _, d := range []struct {
 		text string
 		into *time.Duration
 	}{{asked.MaxLag, &r.MaxLag}, {asked.For, &lasts}} {
 		var err error
-		if *d.into, err = duration.Parse(cmp.Or(d.text, "0s")); err != nil || d.text != "" && *d.into < time.Millisecond {
+		*d.into, err = duration.Parse(cmp.Or(d.text, "0s"))
+		if err != nil || d.text != "" && *d.into < time.Millisecond {
 			return r, Errorf(Invalid, "%q is no positive duration, such as 90s or 26h", d.text)
 		}
 	}
@@ -111,7 +121,14 @@ func (d *Definer) PutHealthRule(ctx context.Context, r *health.Rule) error {
 	if err := d.makeRoomForRule(ctx, key); err != nil {
 		return err
 	}
-	s := storedHealthRule{Kind: r.Object.Kind, Name: r.Object.Name, Stream: r.Object.Stream, Mute: r.Mute, MaxLag: r.MaxLag.Milliseconds(), Reason: r.Reason}
+	s := storedHealthRule{
+		Kind:   r.Object.Kind,
+		Name:   r.Object.Name,
+		Stream: r.Object.Stream,
+		Mute:   r.Mute,
+		MaxLag: r.MaxLag.Milliseconds(),
+		Reason: r.Reason,
+	}
 	if r.Temporary() {
 		s.Since, s.Until = r.Since.UnixMilli(), r.Until.UnixMilli()
 	}

@@ -83,12 +83,19 @@ func WriteRecords(ctx context.Context, b *broker.Broker, to *shard.Topic, record
 
 func (o *Operator) ingest(ctx context.Context, t *shard.Topic, records []IngestRecord, idempotencyKey string) (apitypes.Produced, error) {
 	o.broker.AwaitAccepting(ctx)
-	w := &ingestion{Operator: o, rule: writeRuleOf(o.broker.QueueOf(t.Partitions[0])), records: records, idempotencyKey: idempotencyKey, spread: rand.Uint32()}
+	w := &ingestion{
+		Operator:       o,
+		rule:           writeRuleOf(o.broker.QueueOf(t.Partitions[0])),
+		records:        records,
+		idempotencyKey: idempotencyKey,
+		spread:         rand.Uint32(),
+	}
 	for i := range records {
 		if err := w.rule.checkKey(records[i].Key); err != nil {
 			return apitypes.Produced{}, fmt.Errorf("record %d: %w", i+1, err)
 		}
-		if w.pending = append(w.pending, i); records[i].Copied {
+		w.pending = append(w.pending, i)
+		if records[i].Copied {
 			w.rule.contentKey = nil
 		}
 	}
@@ -212,7 +219,8 @@ func (w *ingestion) pack(t *shard.Topic, l *layout) ([]*ingestBatch, error) {
 		r := &w.records[i]
 		number := l.partitionOf(r.Key, w.spread)
 		if r.Partition != nil {
-			if number = *r.Partition; number < 0 || int(number) >= len(t.Partitions) {
+			number = *r.Partition
+			if number < 0 || int(number) >= len(t.Partitions) {
 				return nil, Errorf(Invalid, "record %d: '%s' has no partition %d", i+1, t.Name, number)
 			}
 		}
@@ -221,7 +229,8 @@ func (w *ingestion) pack(t *shard.Topic, l *layout) ([]*ingestBatch, error) {
 			size += headerOverhead + len(name) + len(value)
 		}
 		b, info := open[number], r.info()
-		if b == nil || b.publish.Info != info || w.rule.contentKey != nil || b.partition.Limited() || b.size+size > b.partition.MaxPublishBytes() {
+		if b == nil || b.publish.Info != info || w.rule.contentKey != nil ||
+			b.partition.Limited() || b.size+size > b.partition.MaxPublishBytes() {
 			b = &ingestBatch{partition: t.Partitions[number], size: batchOverhead}
 			b.publish.Info = info
 			open[number], batches = b, append(batches, b)
@@ -271,7 +280,11 @@ func ingestResult(name string, batches []*ingestBatch, records int) (apitypes.Pr
 			return apitypes.Produced{}, fmt.Errorf("writing to '%s': %w", name, err)
 		}
 		for n, i := range b.indexes {
-			positions[i] = apitypes.ProducedRecord{Partition: b.partition.Number(), Offset: int64(b.publish.Base) + int64(n), Duplicate: b.publish.Repeat}
+			positions[i] = apitypes.ProducedRecord{
+				Partition: b.partition.Number(),
+				Offset:    int64(b.publish.Base) + int64(n),
+				Duplicate: b.publish.Repeat,
+			}
 		}
 	}
 	return apitypes.Produced{Records: positions}, nil

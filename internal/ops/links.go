@@ -56,7 +56,12 @@ func localLinks(n Node, vhost string) (all []LinkStatus) {
 		for _, s := range shovels.Status() {
 			if vhost == allVhosts || s.Vhost == vhost {
 				all = append(all, LinkStatus{
-					Component: shovel.Component, Vhost: s.Vhost, Name: s.Name, Status: s.Status, Moved: int64(s.Moved), Paused: s.Config != nil && s.Config.Paused,
+					Component: shovel.Component,
+					Vhost:     s.Vhost,
+					Name:      s.Name,
+					Status:    s.Status,
+					Moved:     int64(s.Moved),
+					Paused:    s.Config != nil && s.Config.Paused,
 				})
 			}
 		}
@@ -65,7 +70,13 @@ func localLinks(n Node, vhost string) (all []LinkStatus) {
 		for _, s := range links.Status() {
 			if vhost == allVhosts || s.Vhost == vhost {
 				all = append(all, LinkStatus{
-					Component: federation.Upstream, Vhost: s.Vhost, Name: s.Upstream, Federated: s.Name, Queue: s.Queue, Status: s.Status, Moved: int64(s.Moved),
+					Component: federation.Upstream,
+					Vhost:     s.Vhost,
+					Name:      s.Upstream,
+					Federated: s.Name,
+					Queue:     s.Queue,
+					Status:    s.Status,
+					Moved:     int64(s.Moved),
 				})
 			}
 		}

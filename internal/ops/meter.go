@@ -60,7 +60,8 @@ func (m *Meter) since(at place, find func() (int64, error)) (_ time.Duration, er
 	}
 	m.mu.Unlock()
 	if stamp == 0 {
-		if stamp, err = find(); stamp == 0 {
+		stamp, err = find()
+		if stamp == 0 {
 			return 0, err
 		}
 	}

@@ -45,7 +45,8 @@ func (op *Operation) copyMessages(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if left -= moved; s.Rate > 0 && next < op.end && left > 0 {
+		left -= moved
+		if s.Rate > 0 && next < op.end && left > 0 {
 			due = began.Add(time.Duration(moved) * time.Second / time.Duration(s.Rate))
 		}
 	}
@@ -54,7 +55,9 @@ func (op *Operation) copyMessages(ctx context.Context) error {
 
 // selectBatch returns up to limit records that the operation selects, starting at the given offset.
 // It also returns the offset at which to continue.
-func (op *Operation) selectBatch(ctx context.Context, from record.Offset, limit int) (batch []record.Record, next record.Offset, err error) {
+func (op *Operation) selectBatch(
+	ctx context.Context, from record.Offset, limit int,
+) (batch []record.Record, next record.Offset, err error) {
 	s, end, size := &op.spec, op.end, 0
 	if n := len(s.Offsets); n > 0 {
 		from, end = max(from, s.Offsets[0]), min(end, s.Offsets[n-1]+1)
@@ -135,11 +138,13 @@ func (op *Operation) sendBatch(ctx context.Context, batch []record.Record) (conf
 	rule.contentKey = nil // a message that the destination skipped as a duplicate would be lost
 	var edited []record.Record
 	for _, rec := range batch {
-		if failed = rule.checkKey(rec.Key); failed != nil {
+		failed = rule.checkKey(rec.Key)
+		if failed != nil {
 			failed = fmt.Errorf("the message at offset %d: %w", rec.Offset, failed)
 			break
 		}
-		if rec.Value, failed = op.editedValue(&rec); failed != nil {
+		rec.Value, failed = op.editedValue(&rec)
+		if failed != nil {
 			break
 		}
 		edited = append(edited, rec)
@@ -163,7 +168,8 @@ func (op *Operation) sendBatch(ctx context.Context, batch []record.Record) (conf
 		return nil
 	})
 	for i, outcome := range outcomes {
-		if err = cmp.Or(err, outcome); outcome == nil {
+		err = cmp.Or(err, outcome)
+		if outcome == nil {
 			confirmed = append(confirmed, batch[i])
 		}
 	}

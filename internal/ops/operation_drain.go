@@ -78,7 +78,8 @@ func (op *Operation) followDrain(ctx context.Context, before int64) (complete bo
 		case op.from.Draining() == queues.DrainStuck && op.from.Stats().DeadLettering == 0:
 			return false, Errorf(Conflict, "'%s' was deleted, or refuses the next message because of its size, key, timestamp or schema", op.spec.To)
 		case time.Since(progressed) > drainStallTime:
-			return false, Errorf(Conflict, "'%s' accepts no messages: %d wait for it, and the others stay in '%s'", op.spec.To, op.from.Stats().DeadLettering, op.from.Name())
+			return false, Errorf(Conflict, "'%s' accepts no messages: %d wait for it, and the others stay in '%s'",
+				op.spec.To, op.from.Stats().DeadLettering, op.from.Name())
 		}
 	}
 	return false, nil

@@ -278,7 +278,8 @@ func (op *Operation) run(ctx context.Context) {
 	err := work(ctx)
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	switch op.err, op.finished = err, time.Now(); {
+	op.err, op.finished = err, time.Now()
+	switch {
 	case err != nil:
 		op.state = apitypes.OperationFailed
 	case op.state == apitypes.OperationRunning, op.state == apitypes.OperationPaused:
@@ -290,7 +291,8 @@ func (op *Operation) run(ctx context.Context) {
 // messages, does not check or route their keys, and ignores the destination's length limit.
 func (op *Operation) canDrain() bool {
 	s := &op.spec
-	if op.to == nil || op.from.Definition() == nil || s.Offsets != nil || s.Match != nil || s.Value != nil || len(s.Edits) > 0 || s.Max > 0 || s.StopAfter > 0 {
+	if op.to == nil || op.from.Definition() == nil || s.Offsets != nil || s.Match != nil ||
+		s.Value != nil || len(s.Edits) > 0 || s.Max > 0 || s.StopAfter > 0 {
 		return false
 	}
 	to := writeRuleOf(op.to)

@@ -45,7 +45,8 @@ func (p *Parameter) Check() (vhosts []string, err error) {
 		_, err = schema.Parse(p.Value, parameter.MaxValueLen)
 	case shovel.Component:
 		var c *shovel.Config
-		if c, err = shovel.Parse(p.Name, p.Value); err == nil {
+		c, err = shovel.Parse(p.Name, p.Value)
+		if err == nil {
 			vhosts = c.Vhosts()
 		}
 	case federation.Upstream, federation.UpstreamSet:
@@ -72,7 +73,8 @@ func AllParameters(b *broker.Broker, vhosts []string) []Parameter {
 	for _, p := range b.Metadata.Parameters() {
 		vhost := route.TenantName(p.Tenant)
 		switch p.Component {
-		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent, InactiveJobComponent, federation.LedgerComponent,
+		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata,
+			mirror.OwnedComponent, InactiveJobComponent, federation.LedgerComponent,
 			HealthRuleComponent:
 		default:
 			if slices.Contains(vhosts, vhost) {

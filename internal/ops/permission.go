@@ -76,7 +76,8 @@ func (o *Operator) decide(who access.Principal, right access.Right) (err error) 
 	if !byKafka || o.broker.Metadata.TopicOf(o.Tenant, r.Name) != nil {
 		err = o.broker.Authorize(who, a, r)
 	}
-	if r.Naming = access.KafkaName; byKafka && err == nil {
+	r.Naming = access.KafkaName
+	if byKafka && err == nil {
 		err = o.broker.Authorize(who, a, r)
 	}
 	return err

@@ -89,7 +89,8 @@ func StoredPolicy(definition field.Table, operator bool) field.Table {
 			stored = stored.AppendValue(key, v)
 		}
 	}
-	if stored = stored.AppendInt("retry-first-ms", retry.First); retry.First == 0 {
+	stored = stored.AppendInt("retry-first-ms", retry.First)
+	if retry.First == 0 {
 		return stored
 	}
 	return stored.AppendInt("retry-cap-ms", retry.Cap).AppendInt("retry-factor", int64(retry.Factor))

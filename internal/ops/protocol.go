@@ -77,9 +77,22 @@ func AMQPClientName(c *rabbit.ConnectionInfo) string {
 // DescribeAMQPConnection converts the AMQP server's description of a connection. It leaves Node 0.
 func DescribeAMQPConnection(c *rabbit.ConnectionInfo) apitypes.Connection {
 	out := apitypes.Connection{
-		Name: c.Name, Protocol: c.Listener, ProtocolVersion: c.Protocol, Address: c.Client, User: c.User, Client: AMQPClientName(c), Software: amqpSoftware(c),
-		State: apitypes.ConnectionRunning, TLS: c.TLS != nil, Connected: c.Since.UnixMilli(), Vhost: c.Vhost, Channels: len(c.Channels),
-		Received: c.Traffic.Received, Sent: c.Traffic.Sent, ClientID: c.ClientID, Deliveries: new(apitypes.Deliveries),
+		Name:            c.Name,
+		Protocol:        c.Listener,
+		ProtocolVersion: c.Protocol,
+		Address:         c.Client,
+		User:            c.User,
+		Client:          AMQPClientName(c),
+		Software:        amqpSoftware(c),
+		State:           apitypes.ConnectionRunning,
+		TLS:             c.TLS != nil,
+		Connected:       c.Since.UnixMilli(),
+		Vhost:           c.Vhost,
+		Channels:        len(c.Channels),
+		Received:        c.Traffic.Received,
+		Sent:            c.Traffic.Sent,
+		ClientID:        c.ClientID,
+		Deliveries:      new(apitypes.Deliveries),
 	}
 	if c.Blocked {
 		out.State = apitypes.ConnectionBlocked

@@ -67,7 +67,8 @@ var queueSettings = []queueSetting{
 		func(s *queues.QueueSettings, v string) bool {
 			was := s.Retry.First
 			ok := parseMillis(v, 0, &s.Retry.First)
-			if s.Retry.Factor = 2000; s.Retry.First != was {
+			s.Retry.Factor = 2000
+			if s.Retry.First != was {
 				s.Retry.Cap = 0 // x-delayed-retry-max could keep the new delay from taking effect
 			}
 			return ok
@@ -112,7 +113,14 @@ func describeSettings(q *queues.Queue) (all []apitypes.QueueSetting) {
 		if bySQS && row.name == retentionName {
 			continue // SQS has a retention of its own
 		}
-		s := apitypes.QueueSetting{Name: row.name, Value: row.get(effective), Default: row.fallback, Source: "queue", Label: row.label, Help: row.help}
+		s := apitypes.QueueSetting{
+			Name:    row.name,
+			Value:   row.get(effective),
+			Default: row.fallback,
+			Source:  "queue",
+			Label:   row.label,
+			Help:    row.help,
+		}
 		switch {
 		case s.Value != row.get(&own):
 			s.Source = "policy"
@@ -179,7 +187,13 @@ func (o *Operator) changeSettings(queue string, s *queues.QueueSettings, setting
 }
 
 // alterSettings applies a change to a queue's declared settings, and commits it.
-func alterSettings(ctx context.Context, b *broker.Broker, client shard.Client, q *queues.Queue, change func(*queues.QueueSettings) error) error {
+func alterSettings(
+	ctx context.Context,
+	b *broker.Broker,
+	client shard.Client,
+	q *queues.Queue,
+	change func(*queues.QueueSettings) error,
+) error {
 	for {
 		attributes, s := q.Topic().ProtocolAttributes, q.OwnSettings()
 		if err := change(&s); err != nil {
@@ -211,7 +225,8 @@ func (o *Operator) applySettings(s *queues.QueueSettings, settings map[string]st
 	if err := applySettings(s, settings); err != nil {
 		return err
 	}
-	if target := settings[targetName]; target != "" && s.DeadLetterExchange == "" && !s.KeepKeys && len(o.broker.QueuesOf(o.Tenant, target)) == 0 {
+	target := settings[targetName]
+	if target != "" && s.DeadLetterExchange == "" && !s.KeepKeys && len(o.broker.QueuesOf(o.Tenant, target)) == 0 {
 		return Errorf(NotFound, "no queue '%s' in vhost '%s'", target, o.Tenant)
 	}
 	return nil
@@ -242,7 +257,8 @@ func formatLimit(n, least int64) string {
 // parseLimit parses a number that is not negative. For an empty text it stores the value of the
 // parameter none.
 func parseLimit[N int32 | int64](text string, none N, into *N) bool {
-	if *into = none; text == "" {
+	*into = none
+	if text == "" {
 		return true
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
@@ -253,7 +269,8 @@ func parseLimit[N int32 | int64](text string, none N, into *N) bool {
 // parseMillis parses a duration, or a number of seconds, into ms. For an empty text it stores
 // the value of the parameter none.
 func parseMillis(text string, none int64, into *int64) bool {
-	if *into = none; text == "" {
+	*into = none
+	if text == "" {
 		return true
 	}
 	d, err := duration.Parse(text)

@@ -70,7 +70,12 @@ func describeSQSSettings(d *sqs.Definition) (all []apitypes.QueueSetting) {
 			continue // only FIFO queues have it
 		}
 		s := apitypes.QueueSetting{
-			Name: row.name, Value: row.format(value), Default: row.format(sqs.DefaultAttribute(row.attribute)), Source: "queue", Label: row.label, Help: row.help,
+			Name:    row.name,
+			Value:   row.format(value),
+			Default: row.format(sqs.DefaultAttribute(row.attribute)),
+			Source:  "queue",
+			Label:   row.label,
+			Help:    row.help,
 		}
 		if s.Value == s.Default {
 			s.Source = "default"
@@ -155,15 +160,18 @@ func (o *Operator) declareSQS(client shard.Client, name string, n *apitypes.NewQ
 		return nil, false, err
 	}
 	if len(rest) > 0 {
-		return nil, false, Errorf(Invalid, "%s is not a setting of a new SQS queue: create the queue without it, then see 'polylog queue alter'", slices.Min(slices.Collect(maps.Keys(rest))))
+		return nil, false, Errorf(Invalid, "%s is not a setting of a new SQS queue: create the queue without it, then see 'polylog queue alter'",
+			slices.Min(slices.Collect(maps.Keys(rest))))
 	}
 	if err := o.authorizeRedrivePolicy(name, attributes); err != nil {
 		return nil, false, err
 	}
-	if created, err = (&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes, Tags: n.Tags}).Declare(client, o.broker); err != nil {
+	created, err = (&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes, Tags: n.Tags}).Declare(client, o.broker)
+	if err != nil {
 		return nil, false, fromSQS(err)
 	}
-	if q = o.broker.Queue(o.Tenant, name); q == nil {
+	q = o.broker.Queue(o.Tenant, name)
+	if q == nil {
 		return nil, false, Errorf(NotFound, "queue '%s' was deleted meanwhile", name)
 	}
 	return q, created, nil

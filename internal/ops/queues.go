@@ -59,9 +59,17 @@ func QueueType(q *queues.Queue) string {
 // caller has renewed its bounds.
 func (o *Operator) summarizeQueue(q *queues.Queue, silent Silent) apitypes.Queue {
 	p := q.Partition()
-	out := apitypes.Queue{Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true, Unknown: silent.Hides(p), Mirrored: q.IsMirror()}
+	out := apitypes.Queue{
+		Tenant:   q.Tenant(),
+		Name:     q.Name(),
+		Type:     QueueType(q),
+		Durable:  true,
+		Unknown:  silent.Hides(p),
+		Mirrored: q.IsMirror(),
+	}
 	d := q.Definition()
-	if out.Topic = d == nil; !out.Topic {
+	out.Topic = d == nil
+	if !out.Topic {
 		out.Durable, out.AutoDelete, out.Exclusive, out.Arguments = d.Durable, d.AutoDelete, d.Exclusive, DecodeArguments(d.Arguments)
 	}
 	if out.Unknown {
@@ -69,7 +77,8 @@ func (o *Operator) summarizeQueue(q *queues.Queue, silent Silent) apitypes.Queue
 	}
 	s, rates := q.Stats(), o.node.Sampler().Rates(q)
 	bounds, _ := p.LastBounds()
-	out.Ready, out.Unacked, out.Scheduled, out.Dying, out.Bytes, out.Consumers = s.Ready, s.Unacked, s.Scheduled, s.DeadLettering, s.Bytes, s.Consumers
+	out.Ready, out.Unacked, out.Scheduled, out.Dying, out.Bytes, out.Consumers =
+		s.Ready, s.Unacked, s.Scheduled, s.DeadLettering, s.Bytes, s.Consumers
 	out.Published, out.Delivered, out.Redelivered, out.Settled = s.Published, s.Delivered, s.Redelivered, s.Settled
 	out.PublishRate, out.SettleRate, out.FirstOffset, out.NextOffset = rates.Published, rates.Settled, int64(bounds.Start), int64(bounds.High)
 	if f := p.FailedRead(); f != nil {
@@ -126,7 +135,8 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	if target := MissingTarget(o.broker, q); target != "" {
 		out.Warnings = []string{"the dead-letter " + target + " does not exist: " + FateOfDeadLetters(q)}
 	}
-	if out.AtLeastOnce = q.AtLeastOnce(); !out.Unknown {
+	out.AtLeastOnce = q.AtLeastOnce()
+	if !out.Unknown {
 		out.DeadLettersStuck, out.Account = stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)
 	}
 	ineffective, err := o.SettingWarnings(ctx, q.Topic())
@@ -297,7 +307,12 @@ func (o *Operator) DeliverNow(ctx context.Context, name string, x apitypes.Sched
 	return o.reschedule(ctx, name, x, (*queues.Queue).DeliverNow)
 }
 
-func (o *Operator) reschedule(ctx context.Context, name string, x apitypes.Scheduled, change func(*queues.Queue, shard.Client, queues.Scheduled, func(error))) error {
+func (o *Operator) reschedule(
+	ctx context.Context,
+	name string,
+	x apitypes.Scheduled,
+	change func(*queues.Queue, shard.Client, queues.Scheduled, func(error)),
+) error {
 	q, err := o.queue(access.Consume, name)
 	if err != nil {
 		return err

@@ -48,7 +48,8 @@ func NewSampler(n Node) *Sampler { return &Sampler{node: n, latest: new(Sample)}
 func (s *Sampler) Subscribe(fn func(*Sample)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.subscribers = append(s.subscribers, fn); len(s.subscribers) == 1 {
+	s.subscribers = append(s.subscribers, fn)
+	if len(s.subscribers) == 1 {
 		time.AfterFunc(SampleInterval, s.tick)
 	}
 }
@@ -86,7 +87,9 @@ func (s *Sampler) Take() *Sample {
 		x := QueueSample{Stats: q.Stats()}
 		if before, ok := previous.Queues[q]; ok {
 			x.Rates = QueueRates{
-				rate(x.Stats.Published, before.Stats.Published), rate(x.Stats.Settled, before.Stats.Settled), rate(x.Stats.Redelivered, before.Stats.Redelivered),
+				rate(x.Stats.Published, before.Stats.Published),
+				rate(x.Stats.Settled, before.Stats.Settled),
+				rate(x.Stats.Redelivered, before.Stats.Redelivered),
 			}
 		}
 		sample.Queues[q] = x

@@ -74,7 +74,8 @@ func PassBarriers(ctx context.Context, b *broker.Broker, shards []record.ShardID
 		select {
 		case results[i] = <-result:
 		case <-ctx.Done():
-			if results[i] = ctx.Err(); len(result) > 0 {
+			results[i] = ctx.Err()
+			if len(result) > 0 {
 				results[i] = <-result
 			}
 		}

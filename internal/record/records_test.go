@@ -248,7 +248,8 @@ func TestCloneOfARecord(t *testing.T) {
 	clear(buf)
 	clear(h.raw)
 	v, ok := c.Headers.Get("a")
-	if c.Offset != 3 || c.Timestamp != 4 || string(c.Key) != "key" || string(c.Value) != "value" || string(v) != "1" || !ok || c.Headers.Len() != 2 {
+	if c.Offset != 3 || c.Timestamp != 4 || string(c.Key) != "key" ||
+		string(c.Value) != "value" || string(v) != "1" || !ok || c.Headers.Len() != 2 {
 		t.Errorf("%+v", c)
 	}
 	null := (&Record{}).Clone()

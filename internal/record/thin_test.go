@@ -26,7 +26,8 @@ func TestThinLeavesWhatIsKept(t *testing.T) {
 			r := genRecord(t, 0)
 			r.Offset = h.BaseOffset + Offset(b.header.LastOffsetDelta) + 1
 			b.Add(r)
-			if keep[r.Offset] = rapid.Bool().Draw(t, "keep"); keep[r.Offset] {
+			keep[r.Offset] = rapid.Bool().Draw(t, "keep")
+			if keep[r.Offset] {
 				want = append(want, shown(r))
 				newest, tombstone = max(newest, r.Timestamp), tombstone || r.Value == nil
 			}

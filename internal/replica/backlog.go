@@ -97,7 +97,8 @@ func (h *Host) grantTurn() {
 
 // takeTurn lets the group propose one large entry, if it still can, and passes the turn on.
 func (g *Group) takeTurn() {
-	if g.awaitsTurn = false; !g.loop.stopped && g.isReady {
+	g.awaitsTurn = false
+	if !g.loop.stopped && g.isReady {
 		g.hasTurn = true
 		g.advance()
 		g.hasTurn = false

@@ -66,7 +66,8 @@ func TestOnlyLanesAreOvertaken(t *testing.T) {
 	all = append(all, l.inLane(1, 9, 3, 100, &order)...)
 	c.settle()
 	l.slow = false
-	if c.must(all); !slices.IsSorted(order) || caughtUp < 21 {
+	c.must(all)
+	if !slices.IsSorted(order) || caughtUp < 21 {
 		t.Errorf("answered in the order %v, and caught up after %d", order, caughtUp)
 	}
 }
@@ -100,7 +101,8 @@ func TestAnUnusedTurnIsPassedOn(t *testing.T) {
 	c.settle()
 	l.host.Group(2).stop()
 	l.slow = false
-	if c.must(append(first, last...)); stopped[0].err == nil {
+	c.must(append(first, last...))
+	if stopped[0].err == nil {
 		t.Error("a stopped group has applied a proposal")
 	}
 }

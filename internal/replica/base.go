@@ -62,7 +62,8 @@ func (g *Group) OpenBase(least record.Index, done func(*BaseReader, error)) {
 // open runs on the work queue, so no checkpoint is written meanwhile.
 func (r *BaseReader) open() error {
 	g := r.g
-	if r.pages = openPages(g, 0, &SnapshotMessage{}); r.pages == nil {
+	r.pages = openPages(g, 0, &SnapshotMessage{})
+	if r.pages == nil {
 		return errLogShort
 	}
 	meta, err := parseCutMeta(r.pages.conf)
@@ -104,7 +105,8 @@ func (r *BaseReader) readPages(to BaseSink) error {
 	for _, p := range m.Pages {
 		to.Page(p.Key, p.Value)
 	}
-	if r.paged = m.Last; r.paged && r.last.extended() {
+	r.paged = m.Last
+	if r.paged && r.last.extended() {
 		to.Page([]byte(headerPage), r.last.appendTo(nil))
 	}
 	return nil
@@ -127,7 +129,8 @@ func (r *BaseReader) readRecords(to BaseSink) error {
 	for i := range m.Runs {
 		to.Run(&m.Runs[i], m.Body[m.Runs[i].Pos:][:m.Runs[i].Len])
 	}
-	if rest.From = m.Range.Next; rest.From >= rest.Next {
+	rest.From = m.Range.Next
+	if rest.From >= rest.Next {
 		r.ranges = r.ranges[1:]
 	}
 	return nil

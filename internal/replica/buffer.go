@@ -153,7 +153,8 @@ func (p *pooledEntries) share(m *raftpb.Message) (only *Buffer) {
 			panic(&raftPanic{"an entry is sent without its data"})
 		}
 		if x := p.find(e); x != nil {
-			if x.buffer.refs.Add(1); len(entries) == 1 {
+			x.buffer.refs.Add(1)
+			if len(entries) == 1 {
 				only = x.buffer
 			}
 		}

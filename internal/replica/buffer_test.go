@@ -125,7 +125,11 @@ func TestRaftSharesTheEntriesOfAReady(t *testing.T) {
 			shared[m.GetTo()] = pooled.find(e) != nil && len(e.GetData()) == 100
 		}
 	}
-	for to, name := range map[uint64]string{raft.LocalAppendThread: "the write to the log", current: "an append of the same Ready", late: "a later append"} {
+	for to, name := range map[uint64]string{
+		raft.LocalAppendThread: "the write to the log",
+		current:                "an append of the same Ready",
+		late:                   "a later append",
+	} {
 		if !shared[to] {
 			t.Errorf("%s lacks the filled entry: this version of Raft cannot be used with placeholders", name)
 		}

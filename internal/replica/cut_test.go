@@ -16,7 +16,8 @@ func TestRestartFromACheckpointAndTheLog(t *testing.T) {
 	var total int
 	for i := range 30 {
 		c.must(n.propose(uint64(i*10+1), 10, 50))
-		if total += 10; i%4 != 0 {
+		total += 10
+		if i%4 != 0 {
 			continue
 		}
 		chain := n.machine().chain
@@ -106,7 +107,8 @@ func TestWhatIsSlowToApplyIsSoonInACheckpoint(t *testing.T) {
 	n.host.clock = &slowClock{nodeClock: nodeClock{c.clock, n, n.incarnation}}
 	entries := 0
 	for ; n.mem().checkpoints == 0; entries++ {
-		if c.must(n.propose(uint64(1000+entries), 1, 10)); entries > 2*int(maxReplay/encodeSlice) {
+		c.must(n.propose(uint64(1000+entries), 1, 10))
+		if entries > 2*int(maxReplay/encodeSlice) {
 			t.Fatal("no checkpoint")
 		}
 	}

@@ -106,7 +106,8 @@ func (g *Group) takeRetained(from record.NodeID, m *SnapshotMessage) {
 	if g.fetch != nil && m.At >= g.fetch.gotAt && g.fetch.holdsSurplus(retained) {
 		g.refetchAsOf(m.At)
 	}
-	if f.surplus = g.findSurplus(sm, retained); f.surplus != nil {
+	f.surplus = g.findSurplus(sm, retained)
+	if f.surplus != nil {
 		f.mark = max(f.mark, m.At)
 	}
 }
@@ -125,7 +126,8 @@ func (f *fetch) holdsSurplus(retained retention) bool {
 // refetchAsOf frees the staged files of a snapshot, and asks for a checkpoint at or after an index. An
 // older one would refer to the same records again.
 func (g *Group) refetchAsOf(i record.Index) {
-	if g.refetch(); g.fetch != nil {
+	g.refetch()
+	if g.fetch != nil {
 		g.fetch.least = max(g.fetch.least, i)
 	}
 }

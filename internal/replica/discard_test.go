@@ -43,27 +43,34 @@ func TestAStarvedFollowerDiscards(t *testing.T) {
 			answered = answered || from == f.id && m.Snapshot != nil && m.Snapshot.Kind == SendData
 			return false
 		}
-		f.host.Receive(l.id, Message{Group: c.groups[0], Snapshot: &SnapshotMessage{Kind: WantData, At: 1, Range: Range{Partition: f.machine().partition(0), Next: 5}}})
+		f.host.Receive(l.id, Message{
+			Group:    c.groups[0],
+			Snapshot: &SnapshotMessage{Kind: WantData, At: 1, Range: Range{Partition: f.machine().partition(0), Next: 5}},
+		})
 		c.run(time.Second)
 		return answered
 	}
 	f.host.AwaitUpgrade()
 	f.mem().full, l.machine().lacksFirst = true, true
 	c.must(l.propose(100, 30, 10))
-	if c.run(5 * time.Second); stored(0) != 10 || f.group().Starved() || !serves() {
+	c.run(5 * time.Second)
+	if stored(0) != 10 || f.group().Starved() || !serves() {
 		t.Fatal("the follower is starved although the feature level does not allow that")
 	}
 	f.host.Upgraded()
-	if c.run(5 * time.Second); stored(0) != 0 || stored(1) != 10 || serves() {
+	c.run(5 * time.Second)
+	if stored(0) != 0 || stored(1) != 10 || serves() {
 		t.Fatalf("the follower has %d deleted and %d live records, or serves them", stored(0), stored(1))
 	}
 	f.crash()
 	f.start()
-	if f.mem().full = true; !f.group().Starved() || serves() {
+	f.mem().full = true
+	if !f.group().Starved() || serves() {
 		t.Fatal("a restart has cleared the mark")
 	}
 	f.mem().full = false
-	if c.until("the follower has caught up", func() bool { return !f.group().Starved() }); stored(1) != 20 || !serves() {
+	c.until("the follower has caught up", func() bool { return !f.group().Starved() })
+	if stored(1) != 20 || !serves() {
 		t.Fatalf("the follower has %d live records, or does not serve them", stored(1))
 	}
 }

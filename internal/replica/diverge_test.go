@@ -100,7 +100,8 @@ func TestTheMemberWithLostEntriesStops(t *testing.T) {
 			histories := tc.compacted || seed%2 == 0
 			t.Run(fmt.Sprintf("%s/histories=%t/seed=%d", tc.name, histories, seed), func(t *testing.T) {
 				c := newCluster(t, seed, 3, func(c *cluster) {
-					if c.awaitsUpgrade = !histories; tc.compacted {
+					c.awaitsUpgrade = !histories
+					if tc.compacted {
 						c.tune.keepBytes, c.tune.keepLeaderBytes, c.checkpointEvery = 0, 0, 5
 					}
 				})
@@ -222,12 +223,18 @@ func TestHistoriesOfOneLogAgree(t *testing.T) {
 }
 
 func TestHistoryInACheckpoint(t *testing.T) {
-	m := cutMeta{header: header{stamp: 1}, self: MemberOf(2, 1), history: history{{1, 1, 0}, {300, 2, 5}}, conf: &raftpb.ConfState{Voters: []uint64{2}}}
+	m := cutMeta{
+		header:  header{stamp: 1},
+		self:    MemberOf(2, 1),
+		history: history{{1, 1, 0}, {300, 2, 5}},
+		conf:    &raftpb.ConfState{Voters: []uint64{2}},
+	}
 	golden := []byte{1, 6, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 1, 0, 0, 0, 2, 1, 1, 0, 0xac, 2, 2, 10, 8, 2}
 	if got, err := m.append(nil); err != nil || !bytes.Equal(got, golden) {
 		t.Errorf("% x, %v; docs/format/replica.md says % x", got, err, golden)
 	}
-	if got, err := parseCutMeta(golden); err != nil || got.self != m.self || !slices.Equal(got.history, m.history) || len(got.conf.GetVoters()) != 1 {
+	got, err := parseCutMeta(golden)
+	if err != nil || got.self != m.self || !slices.Equal(got.history, m.history) || len(got.conf.GetVoters()) != 1 {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -77,7 +77,8 @@ func (m cutMeta) append(dst []byte) ([]byte, error) {
 func parseCutMeta(b []byte) (m cutMeta, err error) {
 	m.conf = &raftpb.ConfState{}
 	if end := len(b) - 8; end >= entryHeaderSize && b[1]&flagMark != 0 {
-		if m.mark = record.Index(binary.LittleEndian.Uint64(b[end:])); m.mark == 0 {
+		m.mark = record.Index(binary.LittleEndian.Uint64(b[end:]))
+		if m.mark == 0 {
 			return m, errEntry
 		}
 		b = bytes.Clone(b[:end])
@@ -94,7 +95,8 @@ func parseCutMeta(b []byte) (m cutMeta, err error) {
 	}
 	if len(b) >= entryHeaderSize && b[1]&flagHistory != 0 {
 		r := codec.NewReader(b[entryHeaderSize:])
-		if m.history = readHistory(&r); r.Err() != nil {
+		m.history = readHistory(&r)
+		if r.Err() != nil {
 			return m, fmt.Errorf("decoding the history: %w", r.Err())
 		}
 		b = slices.Concat(b[:entryHeaderSize], b[len(b)-r.Len():])

@@ -77,7 +77,8 @@ func (g *Group) marked() bool {
 
 // restoreMark adopts the mark of the checkpoint from which the group starts.
 func (g *Group) restoreMark(mark record.Index) {
-	if g.full.mark = mark; g.host.alone {
+	g.full.mark = mark
+	if g.host.alone {
 		g.forgetLostEntries()
 	} else if g.marked() {
 		g.full.starved.Store(true)

@@ -125,7 +125,8 @@ func (g *Group) start() error {
 		g.conf = &raftpb.ConfState{Voters: []uint64{uint64(g.self)}}
 		g.log.conf = g.conf
 	}
-	if g.history, g.historyStored = meta.history, meta.history != nil; !g.historyStored {
+	g.history, g.historyStored = meta.history, meta.history != nil
+	if !g.historyStored {
 		g.history = history{{index: applied, term: appliedTerm}}
 	}
 	g.host.noteStored(g.last.logTime())
@@ -299,7 +300,8 @@ func (g *Group) receive(from record.NodeID, m Message) {
 	case m.Raft.GetType() == raftpb.MsgReadIndex && g.commitUnknown():
 		// The commit index is not known yet, so drop the request. The learner will ask again.
 	case m.Raft.GetType() == raftpb.MsgReadIndex && g.holdPoll(m.Raft):
-	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term && record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
+	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term &&
+		record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
 		// A heartbeat's commit index never exceeds this member's acknowledged index, so the log
 		// has lost entries.
 		g.host.fail(fmt.Errorf("group %d: %w", g.id, ErrRolledBack))

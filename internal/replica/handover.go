@@ -89,7 +89,8 @@ func (g *Group) tickHandOver() {
 	if h == nil {
 		return
 	}
-	if h.ticks++; h.asked && h.ticks > electionTicks+1 {
+	h.ticks++
+	if h.asked && h.ticks > electionTicks+1 {
 		g.endHandOver(ErrRefused)
 	}
 }

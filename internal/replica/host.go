@@ -260,7 +260,8 @@ func (h *Host) flushAppended(l *loop, here bool) {
 	switch {
 	case appended == 0:
 	case here && appended <= h.tune.flushHere && !h.flushing.Load():
-		if h.flush(); h.store.Pending() { // the flush may have started the writes of other callers
+		h.flush()
+		if h.store.Pending() { // the flush may have started the writes of other callers
 			signal(h.flushWake)
 		}
 	default:

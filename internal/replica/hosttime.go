@@ -108,7 +108,8 @@ func (h *Host) recentJump() time.Duration {
 	} else if jump.Abs() > bigStep {
 		t.noteJump(jump, mono)
 	}
-	if t.origin = wall.Add(-mono); mono >= t.jumpUntil {
+	t.origin = wall.Add(-mono)
+	if mono >= t.jumpUntil {
 		t.jump = 0
 	}
 	if jump > slewRange {
@@ -122,7 +123,8 @@ func (t *hostTime) noteJump(jump, mono time.Duration) {
 	if mono >= t.holdUntil {
 		t.step = 0
 	}
-	if t.step += jump; jump > 0 {
+	t.step += jump
+	if jump > 0 {
 		t.step, t.holdUntil = max(t.step, jump), mono+holdTime // the sum may overflow
 	} else if t.step <= bigStep {
 		t.holdUntil = 0

@@ -63,7 +63,8 @@ func (g *Group) startTime() {
 	wall := h.clock.Now()
 	step := t.clock.Start(g.last.logTime(), wall, h.clock.Mono())
 	// A group that was merely idle has not stepped further than the node's time has.
-	if step = min(step, h.recentJump()); step <= bigStep {
+	step = min(step, h.recentJump())
+	if step <= bigStep {
 		t.clock.Release()
 	}
 	if g.last.stepped || g.last.hold && !h.mayRewind() {
@@ -103,7 +104,8 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 	}
 	if to := record.LogTime(wall.UnixMilli()); t.clock.ahead && trusted && t.undo.permits(to) && h.mayRewind() {
 		g.rewind(now, to)
-		if now = to; int64(to-t.undo.to) <= bigStep.Milliseconds() {
+		now = to
+		if int64(to-t.undo.to) <= bigStep.Milliseconds() {
 			t.clock.Release()
 		}
 		g.publishHold()

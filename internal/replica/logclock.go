@@ -58,7 +58,8 @@ func (c *LogClock) Now(wall time.Time, mono time.Duration) (now record.LogTime, 
 	slew := min(max(ahead, -most), most)
 	c.at += int64(elapsed) + slew
 	c.ahead = slew-ahead > int64(aheadTolerance)
-	if ahead -= slew; ahead > int64(slewRange) {
+	ahead -= slew
+	if ahead > int64(slewRange) {
 		step = c.step(ahead)
 	}
 	return record.LogTime(c.at / int64(time.Millisecond)), step

@@ -54,7 +54,8 @@ func TestLogClockSlews(t *testing.T) {
 		if want := jump - jump/3; k.behind(now) != want && k.behind(now) != want.Round(time.Millisecond) || steps != 0 {
 			t.Fatalf("jump %v: after ten seconds %v behind, want %v; steps %v", jump, k.behind(now), want, steps)
 		}
-		if now, steps = k.pass(25*time.Second, 100); k.behind(now) != 0 || steps != 0 {
+		now, steps = k.pass(25*time.Second, 100)
+		if k.behind(now) != 0 || steps != 0 {
 			t.Fatalf("jump %v: in the end %v behind, steps %v", jump, k.behind(now), steps)
 		}
 	}
@@ -90,13 +91,16 @@ func TestLogClockHoldsAfterABigStep(t *testing.T) {
 	if step != 2*time.Hour || !k.c.Holding() {
 		t.Fatalf("start stepped by %v, holding %v", step, k.c.Holding())
 	}
-	if k.pass(9*time.Minute+59*time.Second, 10); !k.c.Holding() {
+	k.pass(9*time.Minute+59*time.Second, 10)
+	if !k.c.Holding() {
 		t.Fatal("the hold ended early")
 	}
-	if k.pass(time.Second, 1); k.c.Holding() {
+	k.pass(time.Second, 1)
+	if k.c.Holding() {
 		t.Fatal("the hold does not end")
 	}
-	if k, step = newTicker(startMilli - 60*60*1000); step != time.Hour || k.c.Holding() {
+	k, step = newTicker(startMilli - 60*60*1000)
+	if step != time.Hour || k.c.Holding() {
 		t.Fatalf("a step of exactly an hour: %v, holding %v", step, k.c.Holding())
 	}
 }

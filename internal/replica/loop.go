@@ -318,7 +318,8 @@ func (l *loop) newWrite() *write {
 	}
 	w := &write{}
 	w.done = func(err error) {
-		if w.err = err; w.began > 0 {
+		w.err = err
+		if w.began > 0 {
 			l.host.disk.wrote(l.host.clock.Mono() - w.began)
 		}
 		l.put(event{kind: evAppended, w: w})
@@ -362,7 +363,8 @@ func (l *loop) writeFor(g *Group, bytes int) *write {
 		l.open = append(l.open, l.newWrite())
 	}
 	w := l.open[len(l.open)-1]
-	if w.bytes += bytes; large {
+	w.bytes += bytes
+	if large {
 		l.host.backlog.appended(w, bytes, g.isLeader)
 	}
 	return w
@@ -399,7 +401,8 @@ func (l *loop) append(w *write) {
 	}
 	l.unflushed += w.bytes + 1
 	l.writing++
-	if w.began = 0; l.ticking {
+	w.began = 0
+	if l.ticking {
 		w.began = l.host.clock.Mono()
 	}
 	l.host.store.Append(w.parts, w.done)

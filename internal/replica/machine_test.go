@@ -144,7 +144,8 @@ func (m *machine) Encode(dst []byte, now record.LogTime, batch []Proposal) []byt
 func (m *machine) Splice(dst []byte, splices []store.Splice, now record.LogTime, batch []Proposal) ([]byte, []store.Splice) {
 	for i, p := range batch {
 		c := p.(*command)
-		if c.spliced = c.Bulk() > 0; !c.spliced {
+		c.spliced = c.Bulk() > 0
+		if !c.spliced {
 			dst = m.Encode(dst, now, batch[i:i+1])
 			continue
 		}

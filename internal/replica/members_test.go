@@ -111,11 +111,18 @@ func TestNextStep(t *testing.T) {
 				raftpb.ConfChangeAddNode: "voter", raftpb.ConfChangeAddLearnerNode: "learner", raftpb.ConfChangeRemoveNode: "remove",
 			}[c.GetType()], c.GetNodeId())
 		}
-		if said = said[min(2, len(said)):]; said != tc.changes || votes != tc.votes {
+		said = said[min(2, len(said)):]
+		if said != tc.changes || votes != tc.votes {
 			t.Errorf("%s: %s, votes change: %v", tc.what, said, votes)
 		}
 	}
-	for _, p := range []Place{{}, {Voters: []MemberID{1, 2}}, {Voters: []MemberID{1, 2, 2}}, {Voters: []MemberID{0}}, {[]MemberID{1}, []MemberID{1}}} {
+	for _, p := range []Place{
+		{},
+		{Voters: []MemberID{1, 2}},
+		{Voters: []MemberID{1, 2, 2}},
+		{Voters: []MemberID{0}},
+		{[]MemberID{1}, []MemberID{1}},
+	} {
 		if p.valid() {
 			t.Errorf("%v was taken", p)
 		}

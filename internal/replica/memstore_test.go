@@ -402,7 +402,8 @@ func (l memLog) Entries(lo, hi record.Index, maxBytes int) ([]store.Entry, error
 	var out []store.Entry
 	size := 0
 	for _, e := range g.entries[lo-g.first : hi-g.first] {
-		if size += len(e.Data); len(out) > 0 && size > maxBytes {
+		size += len(e.Data)
+		if len(out) > 0 && size > maxBytes {
 			break
 		}
 		out = append(out, e)

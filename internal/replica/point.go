@@ -75,7 +75,8 @@ func (h history) point(applied record.Index, now record.LogTime) Point {
 
 // continues is Group.Continues for a member that has applied the entry at p.Index.
 func (h history) continues(p Point) Continuity {
-	if h = h.through(p.Index); len(h) == 0 {
+	h = h.through(p.Index)
+	if len(h) == 0 {
 		return Forgotten
 	}
 	m, first := h.lastTimed()

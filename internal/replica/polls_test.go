@@ -49,7 +49,8 @@ func TestDeposedLeaderAnswersNoPoll(t *testing.T) {
 	}
 	var a answer
 	follower.group().Poll(a.done)
-	if c.until("an answer", func() bool { return a.times > 0 }); a.err == nil {
+	c.until("an answer", func() bool { return a.times > 0 })
+	if a.err == nil {
 		t.Error("a poll is confirmed without a majority")
 	}
 }

@@ -175,7 +175,8 @@ func (g *Group) passed(n int) {
 	}
 	kept := g.catching[:0]
 	for _, c := range g.catching {
-		if c.left -= n; c.left > 0 {
+		c.left -= n
+		if c.left > 0 {
 			kept = append(kept, c)
 			continue
 		}
@@ -283,7 +284,8 @@ func (g *Group) proposeBatch(b *batch) bool {
 		body = g.sm.Encode(body, now, b.proposals)
 	}
 	if !b.bulk && pooled == nil {
-		if g.loop.body = body; cap(body) > 2*g.host.tune.entryBytes {
+		g.loop.body = body
+		if cap(body) > 2*g.host.tune.entryBytes {
 			g.loop.body = nil // do not retain an oversized buffer
 		}
 	}
@@ -329,7 +331,8 @@ func (g *Group) proposeToRaft(data []byte) bool {
 // scratch buffer, since the entry is copied anyway. While Raft is bypassed, an entry of
 // Bulk proposals is not copied; it gets a pooled buffer that is recycled after apply.
 func (g *Group) newBody(b *batch) []byte {
-	if b.bulk = g.node == nil && bulk(b.proposals); b.bulk {
+	b.bulk = g.node == nil && bulk(b.proposals)
+	if b.bulk {
 		size := b.bytes + maxHeaderSize
 		if g.splicer != nil {
 			for _, p := range b.proposals {
@@ -391,7 +394,8 @@ func (g *Group) tickFlying() {
 		g.stuck = 0
 		return
 	}
-	if g.stuck++; g.stuck < stuckTicks {
+	g.stuck++
+	if g.stuck < stuckTicks {
 		return
 	}
 	for _, b := range g.inFlight {

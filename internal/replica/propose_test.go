@@ -87,7 +87,8 @@ func TestProposalCausedByALargeOne(t *testing.T) {
 	var caused []*command
 	m, remember := n.machine(), n.machine().onApply
 	m.onApply = func(e Entry, cs []appliedCommand) {
-		if remember(e, cs); caused == nil && len(cs) > 0 {
+		remember(e, cs)
+		if caused == nil && len(cs) > 0 {
 			caused = n.propose(2, 1, 10)
 		}
 	}

@@ -44,7 +44,8 @@ func (f *fifo) pop() queued {
 	x := *f.first()
 	*f.first() = queued{}
 	f.bytes -= x.size
-	if f.head++; f.empty() {
+	f.head++
+	if f.empty() {
 		f.items, f.head = f.items[:0], 0
 	}
 	return x
@@ -83,7 +84,8 @@ func (q *proposalQueue) oldest() *fifo {
 func (q *proposalQueue) pop(f *fifo) queued {
 	x := f.pop()
 	if x.lane != 0 {
-		if q.lanes[x.lane]--; q.lanes[x.lane] == 0 {
+		q.lanes[x.lane]--
+		if q.lanes[x.lane] == 0 {
 			delete(q.lanes, x.lane)
 		}
 	}

@@ -151,7 +151,8 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 func limit(ents []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
 	n, size := 0, uint64(0)
 	for ; n < len(ents); n++ {
-		if size += uint64(len(ents[n].GetData())) + entryOverhead; n > 0 && size > maxSize {
+		size += uint64(len(ents[n].GetData())) + entryOverhead
+		if n > 0 && size > maxSize {
 			break
 		}
 	}

@@ -127,7 +127,8 @@ func (s *storm) act() {
 			s.fault(n)
 		}
 	case k < 980:
-		if n.paused, n.slow = false, false; n.down {
+		n.paused, n.slow = false, false
+		if n.down {
 			n.start()
 		}
 	case k < 995:
@@ -195,7 +196,8 @@ func (s *storm) calm() {
 	s.loss, s.patience = 0, time.Hour // a slow network has a long queue to work off
 	for _, id := range s.order {
 		n := s.nodes[id]
-		if n.paused, n.slow = false, false; n.down {
+		n.paused, n.slow = false, false
+		if n.down {
 			n.start()
 		}
 	}

@@ -131,7 +131,8 @@ func (g *Group) tickReads() {
 		return
 	}
 	g.reads.drop(ErrUnknown, func(w *read) bool {
-		if w.age++; w.age%readRepeatTicks == 0 && w.index == lastEntry && g.node != nil && g.lead != 0 && !g.installing() && !g.commitUnknown() {
+		w.age++
+		if w.age%readRepeatTicks == 0 && w.index == lastEntry && g.node != nil && g.lead != 0 && !g.installing() && !g.commitUnknown() {
 			g.reads.ask(w.poll)
 		}
 		return w.age > readTicks

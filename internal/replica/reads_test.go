@@ -161,7 +161,8 @@ func TestReadIndexOfASoleVoter(t *testing.T) {
 				if err != nil {
 					return
 				}
-				if answers++; n.group().Applied() < committed {
+				answers++
+				if n.group().Applied() < committed {
 					t.Errorf("node %d reads at entry %d, and %d was acknowledged", n.id, n.group().Applied(), committed)
 				}
 			})
@@ -171,7 +172,8 @@ func TestReadIndexOfASoleVoter(t *testing.T) {
 	read()
 	voter.slow = false
 	c.converge()
-	if read(); answers < 2 {
+	read()
+	if answers < 2 {
 		t.Errorf("%d reads are answered", answers)
 	}
 }

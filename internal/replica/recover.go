@@ -114,7 +114,12 @@ func (g *Group) force(end Copy, entries []store.Entry, done func(error)) {
 		Index: new(uint64(end.Index)), LogTerm: new(uint64(end.Term)), Commit: new(uint64(last.Index)),
 	}
 	for _, e := range entries {
-		m.Entries = append(m.Entries, &raftpb.Entry{Index: new(uint64(e.Index)), Term: new(uint64(e.Term)), Type: raftpb.EntryType(e.Kind).Enum(), Data: e.Data})
+		m.Entries = append(m.Entries, &raftpb.Entry{
+			Index: new(uint64(e.Index)),
+			Term:  new(uint64(e.Term)),
+			Type:  raftpb.EntryType(e.Kind).Enum(),
+			Data:  e.Data,
+		})
 	}
 	g.abandonFetch()
 	g.stepRaft(m)
@@ -155,7 +160,9 @@ func (g *Group) applyChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 	conf = g.node.ApplyConfChange(&raftpb.ConfChangeV2{Changes: c.GetChanges()})
 	for _, id := range others {
 		if id != keeper {
-			conf = g.node.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(id)}}})
+			conf = g.node.ApplyConfChange(&raftpb.ConfChangeV2{
+				Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(id)}},
+			})
 		}
 	}
 	return conf

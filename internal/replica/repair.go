@@ -91,7 +91,8 @@ func (h *Host) Repair(o RepairOptions) {
 			}
 		})
 	}
-	if r.store.OnDamage(start); len(r.store.Damage()) > 0 {
+	r.store.OnDamage(start)
+	if len(r.store.Damage()) > 0 {
 		start()
 	}
 }
@@ -119,21 +120,24 @@ func (h *Host) Unreadable() []record.ShardID {
 func (r *repairer) tick() {
 	damage := r.store.Damage()
 	r.survey(damage)
-	if r.ticking = len(damage) > 0 && !r.host.failed.Load(); !r.ticking {
+	r.ticking = len(damage) > 0 && !r.host.failed.Load()
+	if !r.ticking {
 		r.close()
 		return
 	}
 	r.host.clock.AfterFunc(tickInterval, func() { r.host.work.add(r.tick) })
 	cut := r.store.RetireDamaged()
 	r.waiting = slices.DeleteFunc(r.waiting, r.commit)
-	if r.ticks++; (cut || len(r.waiting) > 0) && r.ticks%repairCutTicks == 1 {
+	r.ticks++
+	if (cut || len(r.waiting) > 0) && r.ticks%repairCutTicks == 1 {
 		r.host.startCut()
 	}
 	switch j := r.job; {
 	case j == nil:
 		r.begin()
 	case j.asked:
-		if j.ticks++; j.ticks >= repairRetryTicks {
+		j.ticks++
+		if j.ticks >= repairRetryTicks {
 			r.refused(j)
 		}
 	case j.fetching:
@@ -232,7 +236,8 @@ func (r *repairer) skipEvicted(j *repairJob) (finished bool) {
 	if j.twin != nil && j.twin.Base < local {
 		j.twin = nil
 	}
-	if j.left.From = local; local < j.left.Next {
+	j.left.From = local
+	if local < j.left.Next {
 		return false
 	}
 	r.finish(j)
@@ -368,7 +373,8 @@ func (r *repairer) commit(j *repairJob) (ended bool) {
 		}
 		return true
 	}
-	if j.ticks++; j.ticks < repairWaitTicks {
+	j.ticks++
+	if j.ticks < repairWaitTicks {
 		return false
 	}
 	r.giveUp(j, errBehind)

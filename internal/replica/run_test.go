@@ -40,7 +40,8 @@ func TestRun(t *testing.T) {
 					mu.Lock()
 					switch {
 					case err == nil:
-						if succeeded++; succeeded == 2000 {
+						succeeded++
+						if succeeded == 2000 {
 							close(enough)
 						}
 					case errors.Is(err, ErrNotLeader): // before the first election

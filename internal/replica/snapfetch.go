@@ -159,11 +159,13 @@ func (g *Group) tickFetch() {
 	if f.applied != g.Applied() && !g.stillFits() {
 		return
 	}
-	if f.age++; f.age%snapshotAliveTicks == 0 {
+	f.age++
+	if f.age%snapshotAliveTicks == 0 {
 		g.host.send(g.fetchSource(0), Message{Group: g.id, Snapshot: &SnapshotMessage{Kind: Fetching}})
 	}
 	if f.asked {
-		if f.ticks++; f.ticks >= snapshotRetryTicks {
+		f.ticks++
+		if f.ticks >= snapshotRetryTicks {
 			f.asked = false
 			f.turn++
 		}
@@ -271,14 +273,16 @@ func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 func (g *Group) addedPages(from record.NodeID, m *SnapshotMessage, needed []Range, err error) {
 	f := g.fetch
 	g.countCopied((&Message{Snapshot: m}).Size())
-	switch f.adding = false; {
+	f.adding = false
+	switch {
 	case m.At != f.at: // a later snapshot was offered during the write
 	case !m.Last:
 		if n := len(m.Pages); n > 0 {
 			f.after = bytes.Clone(m.Pages[n-1].Key)
 		}
 	default:
-		if f.needed = needed; err == nil {
+		f.needed = needed
+		if err == nil {
 			err = g.findMissing()
 		}
 		if err != nil {
@@ -428,7 +432,8 @@ func (g *Group) added(m *SnapshotMessage) {
 	}
 	f.got[done.Partition], f.gotAt = done, max(f.gotAt, m.At)
 	if f.phase == fetchData && f.missing[0].Partition == done.Partition && f.missing[0].From == m.From {
-		if f.missing[0].From = done.Next; f.missing[0].From >= f.missing[0].Next {
+		f.missing[0].From = done.Next
+		if f.missing[0].From >= f.missing[0].Next {
 			f.missing = f.missing[1:]
 		}
 		if len(f.missing) == 0 {

@@ -61,7 +61,8 @@ func (g *Group) tickOffers() {
 	}
 	kept := g.offers[:0]
 	for _, o := range g.offers {
-		if o.idle++; !g.snapshotting(o.to) {
+		o.idle++
+		if !g.snapshotting(o.to) {
 			continue
 		}
 		if o.idle >= snapshotIdleTicks {
@@ -145,7 +146,8 @@ func (s *pageSessions) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	mono := g.host.clock.Mono()
 	p := s.find(g.id, to, m)
 	if p == nil {
-		if p = openPages(g, to, m); p == nil {
+		p = openPages(g, to, m)
+		if p == nil {
 			return
 		}
 		s.add(p)

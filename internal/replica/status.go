@@ -128,7 +128,8 @@ func (g *Group) tickPeers() {
 	if g.ticks%lagTicks == 0 {
 		g.appliedEarlier = [2]record.Index{g.appliedEarlier[1], g.Applied()}
 	}
-	if g.peerTicks--; g.peerTicks > 0 {
+	g.peerTicks--
+	if g.peerTicks > 0 {
 		return
 	}
 	g.peerTicks = peerTicks

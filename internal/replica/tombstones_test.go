@@ -20,7 +20,8 @@ func TestTombstonesAreKeptForAMemberThatIsBehind(t *testing.T) {
 		c.run(5 * time.Second)
 		return at
 	}
-	if write(); kept(l) != math.MaxInt64 {
+	write()
+	if kept(l) != math.MaxInt64 {
 		t.Fatalf("a member without others keeps tombstones from %d on", kept(l))
 	}
 	c.addNode(2)

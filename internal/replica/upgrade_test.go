@@ -23,13 +23,15 @@ func TestProposalsAndTicksWaitForTheUpgrade(t *testing.T) {
 		applied := n.group().Applied()
 		n.machine().due = 1
 		n.host.ReviewTime()
-		if c.run(time.Minute); first.settled+second.settled > 0 || n.group().Applied() != applied {
+		c.run(time.Minute)
+		if first.settled+second.settled > 0 || n.group().Applied() != applied {
 			t.Fatalf("%d nodes: %d entries were logged before the upgrade", size, n.group().Applied()-applied)
 		}
 		n.machine().due = 0
 		n.host.Upgraded()
 		third := proposeNewKind(n)
-		if c.must([]*command{first, second, third}); first.offset >= second.offset || second.offset >= third.offset {
+		c.must([]*command{first, second, third})
+		if first.offset >= second.offset || second.offset >= third.offset {
 			t.Errorf("%d nodes: the offsets are %d, %d and %d", size, first.offset, second.offset, third.offset)
 		}
 	}
@@ -40,7 +42,8 @@ func TestPostponedProposalsFailWithTheLeadership(t *testing.T) {
 	n := c.leader()
 	p := proposeNewKind(n)
 	c.isolate(n)
-	if c.until("the proposal is answered", func() bool { return p.settled > 0 }); !errors.Is(p.err, ErrNotLeader) {
+	c.until("the proposal is answered", func() bool { return p.settled > 0 })
+	if !errors.Is(p.err, ErrNotLeader) {
 		t.Errorf("the proposal ends with %v", p.err)
 	}
 }

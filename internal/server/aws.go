@@ -25,12 +25,27 @@ func awsProtocol() *protocol {
 
 func startAWS(s *Server) (service, error) {
 	ages := kinesis.NewIteratorAges(s.opts.Clock)
-	return awsService{aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), RequireLogin: s.opts.Config.RequireLogin, Clock: s.opts.Clock, Budget: s.Budget(), OnRequest: s.Broker().NoteRequest, Strict: s.opts.Config.AWS.Strict, Services: []aws.Service{
-		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
-		sns.New(sns.Options{Broker: s.Broker(), Access: s.Broker(), Cluster: &s.calls}),
-		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Ages: ages, Logger: s.log}),
-		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log}),
-	}}), ages}, nil
+	return awsService{
+		aws.New(aws.Options{
+			Logger:       s.log,
+			Audit:        s.audit,
+			Keys:         s.keys,
+			Definitions:  s.Broker(),
+			LocalHosts:   s.localHosts(),
+			RequireLogin: s.opts.Config.RequireLogin,
+			Clock:        s.opts.Clock,
+			Budget:       s.Budget(),
+			OnRequest:    s.Broker().NoteRequest,
+			Strict:       s.opts.Config.AWS.Strict,
+			Services: []aws.Service{
+				sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
+				sns.New(sns.Options{Broker: s.Broker(), Access: s.Broker(), Cluster: &s.calls}),
+				kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Ages: ages, Logger: s.log}),
+				dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log}),
+			},
+		}),
+		ages,
+	}, nil
 }
 
 // deleteExpiredItems applies the time to live of DynamoDB tables until ctx is done. A restored

@@ -27,16 +27,20 @@ func TestFirstUser(t *testing.T) {
 		}
 	}
 	b := s.Broker()
-	if u := b.Metadata.User("ann"); u == nil || !u.HasTag(access.AdministratorTag) || !b.Metadata.Authenticate("ann", "p:w", false) || !b.Metadata.MayEnter("ann", "/") || b.Metadata.User("bob") != nil {
+	u := b.Metadata.User("ann")
+	if u == nil || !u.HasTag(access.AdministratorTag) || !b.Metadata.Authenticate("ann", "p:w", false) ||
+		!b.Metadata.MayEnter("ann", "/") || b.Metadata.User("bob") != nil {
 		t.Errorf("the users are %v", b.Metadata.Users())
 	}
-	if err := s.ImportDefinitions(strings.NewReader(`{"users":[{"name":"eve","password":"pw","tags":""}],"queues":[{"name":"q","vhost":"/"}]}`)); err != nil {
+	err := s.ImportDefinitions(strings.NewReader(`{"users":[{"name":"eve","password":"pw","tags":""}],"queues":[{"name":"q","vhost":"/"}]}`))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if b.Metadata.User("eve") == nil || b.Queue("/", "q") == nil {
 		t.Error("definitions were imported, and something is not there")
 	}
-	if err := s.ImportDefinitions(strings.NewReader(`{"queues":[{"name":"q","vhost":"gone"}]}`)); err == nil || !strings.Contains(err.Error(), "gone") {
+	if err := s.ImportDefinitions(strings.NewReader(`{"queues":[{"name":"q","vhost":"gone"}]}`)); err == nil ||
+		!strings.Contains(err.Error(), "gone") {
 		t.Errorf("a queue that cannot be: %v", err)
 	}
 }

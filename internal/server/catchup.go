@@ -63,7 +63,8 @@ func (s *Server) awaitShards(ctx context.Context) error {
 			close(caughtUp)
 		}
 	}()
-	if err = w.until(ctx, caughtUp, true); errors.Is(err, errNoProgress) {
+	err = w.until(ctx, caughtUp, true)
+	if errors.Is(err, errNoProgress) {
 		s.log.Warn("the node serves before it has caught up")
 		return nil
 	}

@@ -41,7 +41,14 @@ func (c *wrongClock) Write(p []byte) (int, error) {
 func (c *wrongClock) start(t *testing.T, fs vfs.FS, level uint32) *Server {
 	t.Helper()
 	c.log.Reset()
-	s, err := Start(t.Context(), Options{Config: settings(), FS: fs, Clock: c, Logger: slog.New(slog.NewTextHandler(c, nil)), Embedded: true, InitialLevel: level})
+	s, err := Start(t.Context(), Options{
+		Config:       settings(),
+		FS:           fs,
+		Clock:        c,
+		Logger:       slog.New(slog.NewTextHandler(c, nil)),
+		Embedded:     true,
+		InitialLevel: level,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

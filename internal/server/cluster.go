@@ -121,8 +121,14 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 		return err
 	}
 	err = e.folder.Join(ctx, &membership.Joining{
-		Token: token, Gateway: s.opts.Config.Cluster.Gateway, Info: s.describe, Replaces: record.NodeID(s.opts.Config.Cluster.Replace), Logger: s.log,
-		KeepSecretsKey: s.keepVaultKey, Data: s.store, Waiting: s.members.NoteWaiting,
+		Token:          token,
+		Gateway:        s.opts.Config.Cluster.Gateway,
+		Info:           s.describe,
+		Replaces:       record.NodeID(s.opts.Config.Cluster.Replace),
+		Logger:         s.log,
+		KeepSecretsKey: s.keepVaultKey,
+		Data:           s.store,
+		Waiting:        s.members.NoteWaiting,
 	})
 	if err == nil {
 		s.log.Info("joined a cluster", "node", uint64(e.folder.Node))

@@ -44,7 +44,9 @@ func (s *Server) prepareConnectors() {
 	c, settings := new(connectors), &s.opts.Config.Connect
 	c.Service = connect.New(connect.Options{
 		Broker: s.Broker(), Clock: s.opts.Clock, Scheduler: clock.Goroutines{}, Logger: s.log, Budget: s.jobMemory.Transfers,
-		Classes:    []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), httpsink.ConfluentClass(), webhook.Class()},
+		Classes: []*plugin.Class{
+			pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), httpsink.ConfluentClass(), webhook.Class(),
+		},
 		Transforms: debezium.Transforms(), Secrets: s.connectorSecrets(), SQLTopics: sql.SinkTopics,
 		Dial: s.Egress().DialContext, Through: s.Egress().Through, NodeCredentials: settings.NodeCredentials, Version: s.opts.Version,
 		SpoolDir: func() (_ string, err error) {

@@ -65,8 +65,11 @@ func (s *Server) saveDamage() {
 	var err error
 	if len(names) > 0 {
 		err = replaceFile(fs, dir, damageFile, names)
-	} else if err = fs.Remove(fs.PathJoin(dir, damageFile)); errors.Is(err, os.ErrNotExist) {
-		err = nil
+	} else {
+		err = fs.Remove(fs.PathJoin(dir, damageFile))
+		if errors.Is(err, os.ErrNotExist) {
+			err = nil
+		}
 	}
 	if err != nil {
 		s.log.Warn("the list of damaged files cannot be saved, so a restart may forget them", "file", damageFile, "error", err)

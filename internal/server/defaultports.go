@@ -28,7 +28,8 @@ func (s *Server) chooseDefaultPorts() (allowed []*protocol) {
 			allowed = append(allowed, p)
 		} else if at := p.optional(&s.opts.Config); at.Listen == p.optionalAddress && !at.ListenGiven {
 			at.Listen = ""
-			s.log.Info("a protocol's port is off by default in this data folder", "protocol", p.name, "turn it on with", "--"+p.name+"-listen "+p.optionalAddress)
+			s.log.Info("a protocol's port is off by default in this data folder",
+				"protocol", p.name, "turn it on with", "--"+p.name+"-listen "+p.optionalAddress)
 		}
 	}
 	return allowed
@@ -56,7 +57,8 @@ func (s *Server) markDefaultPorts(allowed []*protocol) {
 			err = errors.Join(dir.Sync(), dir.Close())
 		}
 		if err != nil {
-			s.log.Warn("cannot mark the data folder: the next start will not open a protocol's default port", "protocol", p.name, "turn it on with", "--"+p.name+"-listen", "error", err)
+			s.log.Warn("cannot mark the data folder: the next start will not open a protocol's default port",
+				"protocol", p.name, "turn it on with", "--"+p.name+"-listen", "error", err)
 		}
 	}
 }

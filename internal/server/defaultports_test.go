@@ -16,7 +16,8 @@ func TestDefaultPorts(t *testing.T) {
 			at := p.optional(&c)
 			at.Listen, at.ListenGiven = p.optionalAddress, given
 			s := prepare(Options{Config: c, FS: fs})
-			if s.chooseDefaultPorts(); p.endpoint(&s.opts.Config).Listen != want {
+			s.chooseDefaultPorts()
+			if p.endpoint(&s.opts.Config).Listen != want {
 				t.Errorf("%s %s: the address is %q, want %q", p.name, when, p.endpoint(&s.opts.Config).Listen, want)
 			}
 		}

@@ -30,7 +30,8 @@ func (s *Server) linkEgress() client.Network {
 func (s *Server) secrets() reference.Resolver {
 	c := &s.opts.Config.Secrets
 	return reference.Resolver{
-		EnvPrefixes: []reference.Setting{{Name: "secrets.env-prefix", Value: c.EnvPrefix}}, Dir: reference.Setting{Name: "secrets.dir", Value: c.Dir},
+		EnvPrefixes: []reference.Setting{{Name: "secrets.env-prefix", Value: c.EnvPrefix}},
+		Dir:         reference.Setting{Name: "secrets.dir", Value: c.Dir},
 	}
 }
 

@@ -46,7 +46,8 @@ func (c *connLimiter) enter(nc net.Conn) bool {
 	if len(c.open) >= c.limit || !who.Loopback && 2*c.from[who.Host] >= c.limit {
 		if time.Since(c.warned) > time.Minute {
 			c.warned = time.Now()
-			c.log.Warn("refusing HTTP connections: see http.max-connections", "limit", c.limit, "open", len(c.open), "client", who.Host, "held by it", c.from[who.Host])
+			c.log.Warn("refusing HTTP connections: see http.max-connections",
+				"limit", c.limit, "open", len(c.open), "client", who.Host, "held by it", c.from[who.Host])
 		}
 		return false
 	}
@@ -63,7 +64,8 @@ func (c *connLimiter) leave(nc net.Conn) {
 		return
 	}
 	delete(c.open, nc)
-	if c.from[host]--; c.from[host] == 0 {
+	c.from[host]--
+	if c.from[host] == 0 {
 		delete(c.from, host)
 	}
 }

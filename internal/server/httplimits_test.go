@@ -64,10 +64,12 @@ func TestOneAddressGetsHalfOfTheConnections(t *testing.T) {
 	if !c.enter(first) || !c.enter(&visitor{ip: "192.0.2.1"}) || c.enter(third) || !c.enter(&visitor{ip: "192.0.2.2"}) {
 		t.Fatalf("admitted: %v", c.from)
 	}
-	if c.leave(third); c.enter(third) {
+	c.leave(third)
+	if c.enter(third) {
 		t.Error("a refused connection has freed a place")
 	}
-	if c.leave(first); !c.enter(third) {
+	c.leave(first)
+	if !c.enter(third) {
 		t.Error("a closed connection has freed no place")
 	}
 }

@@ -34,10 +34,24 @@ func startKafka(s *Server) (service, error) {
 		return nil, fmt.Errorf("kafka.tls-principal-mapping: %w", err)
 	}
 	return kafkaService{kafka.New(kafka.Options{
-		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
-		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
-		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit, Budget: s.Budget(),
-		Rack: s.rack, FetchFromFollowers: c.FetchFromFollowers, Followers: s.members, RequireLogin: s.opts.Config.RequireLogin, BeyondEnd: s.readBeyondEnd,
+		Broker:             s.Broker(),
+		Access:             s.Broker(),
+		Policy:             access.Policy{Insecure: s.opts.Config.Insecure},
+		DataDir:            s.dataDir(),
+		Clock:              s.opts.Clock,
+		Logger:             s.log,
+		CompactionMemory:   int64(c.CompactionMemory),
+		Subjects:           subjects,
+		LoginLifetime:      c.LoginLifetime,
+		Tokens:             s.oauth,
+		AllowWithoutRules:  c.AllowWithoutRules,
+		Audit:              s.audit,
+		Budget:             s.Budget(),
+		Rack:               s.rack,
+		FetchFromFollowers: c.FetchFromFollowers,
+		Followers:          s.members,
+		RequireLogin:       s.opts.Config.RequireLogin,
+		BeyondEnd:          s.readBeyondEnd,
 	})}, nil
 }
 

@@ -54,7 +54,13 @@ func TestASingleNodeFinishesItsUpgradeWhenDue(t *testing.T) {
 		c := settings()
 		c.Cluster.UpgradeAfter = after
 		began := time.Now()
-		s, err := Start(t.Context(), Options{Config: c, FS: vfs.NewMem(), Logger: slog.New(slog.DiscardHandler), Embedded: true, InitialLevel: member.OldestLevel})
+		s, err := Start(t.Context(), Options{
+			Config:       c,
+			FS:           vfs.NewMem(),
+			Logger:       slog.New(slog.DiscardHandler),
+			Embedded:     true,
+			InitialLevel: member.OldestLevel,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,9 +58,14 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 		key := p.name + "." + setting
 		err := s.bind(ctx, p, setting, address, secured)
 		if err != nil && settings[address] != "" {
-			err = &Refusal{Setting: key, Err: fmt.Errorf("%s has the address %s too", settings[address], address), Way: "give each listener a port of its own"}
+			err = &Refusal{
+				Setting: key,
+				Err:     fmt.Errorf("%s has the address %s too", settings[address], address),
+				Way:     "give each listener a port of its own",
+			}
 		}
-		if settings[address] = key; err != nil {
+		settings[address] = key
+		if err != nil {
 			errs = append(errs, err)
 		}
 	}
@@ -92,7 +97,8 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	ls, err := bound(ctx, address)
 	if address == p.optionalAddress && errors.Is(err, syscall.EADDRINUSE) {
 		// An upgrade that adds this listener must not keep the server from starting.
-		s.log.Warn("a protocol is disabled because another program uses its default port", "protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
+		s.log.Warn("a protocol is disabled because another program uses its default port",
+			"protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
 		return nil
 	}
 	if err != nil {
@@ -100,7 +106,8 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	}
 	webSocket := strings.HasPrefix(setting, "websocket-")
 	for _, l := range ls {
-		if l = s.screened(l, p, secured); webSocket {
+		l = s.screened(l, p, secured)
+		if webSocket {
 			web := p.webSocket
 			web.LocalHosts, web.Screen = s.localHosts(), mismatch.NewScreen(mismatch.WebSocket, s.log.With("protocol", p.name))
 			l = web.Listener(l)

@@ -23,7 +23,11 @@ func (s *Server) prepareOpenID() error {
 	if c.ClientSecretFile != "" {
 		secret, err := textfile.ReadFile(c.ClientSecretFile)
 		if err != nil {
-			return &Refusal{Setting: "http.oidc-client-secret-file", Err: err, Way: "name a text file with the client's secret, or none for a public client"}
+			return &Refusal{
+				Setting: "http.oidc-client-secret-file",
+				Err:     err,
+				Way:     "name a text file with the client's secret, or none for a public client",
+			}
 		}
 		opts.ClientSecret = strings.TrimSpace(string(secret))
 	}

@@ -15,7 +15,10 @@ import (
 // protocols is the table of protocols, in the order in which they are started and shown. Each
 // is described in the file of its name.
 func protocols() []*protocol {
-	return []*protocol{kafkaProtocol(), amqpProtocol(), mqttProtocol(), stompProtocol(), awsProtocol(), redisProtocol(), registryProtocol(), sqlProtocol(), connectProtocol(), httpProtocol()}
+	return []*protocol{
+		kafkaProtocol(), amqpProtocol(), mqttProtocol(), stompProtocol(), awsProtocol(),
+		redisProtocol(), registryProtocol(), sqlProtocol(), connectProtocol(), httpProtocol(),
+	}
 }
 
 // protocol describes how to bind and start one protocol.

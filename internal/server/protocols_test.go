@@ -48,7 +48,8 @@ func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { conn.Close() })
-			if _, err = io.WriteString(conn, request); err == nil {
+			_, err = io.WriteString(conn, request)
+			if err == nil {
 				_, err = conn.Read(make([]byte, 1))
 			}
 			if err != nil {
@@ -77,7 +78,8 @@ func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 	for _, p := range s.Protocols() {
 		awaitEnd := connect[p.Name](p.Name)
 		open := p.Connections(t.Context())
-		if len(open) != 1 || p.CountConnections() != 1 || (open[0].Client == "") != (p.Name == "aws") || (open[0].Deliveries != nil) != slices.Contains([]string{"amqp", "mqtt", "stomp"}, p.Name) {
+		if len(open) != 1 || p.CountConnections() != 1 || (open[0].Client == "") != (p.Name == "aws") ||
+			(open[0].Deliveries != nil) != slices.Contains([]string{"amqp", "mqtt", "stomp"}, p.Name) {
 			t.Fatalf("%s counts %d connections and lists %+v", p.Name, p.CountConnections(), open)
 		}
 		if p.CloseConnection("unknown", "test") || !p.CloseConnection(open[0].Name, "test") {

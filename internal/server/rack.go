@@ -31,7 +31,8 @@ const (
 // version 1.35, Kubernetes tells a pod its zone only through the API.
 func (s *Server) findRack(ctx context.Context) (err error) {
 	c := &s.opts.Config.Cluster
-	if s.rack = c.Rack; s.rack != "" || c.KubernetesNode == "" {
+	s.rack = c.Rack
+	if s.rack != "" || c.KubernetesNode == "" {
 		return nil
 	}
 	err = errors.New("KUBERNETES_SERVICE_HOST is not set, so this is not a pod")
@@ -54,7 +55,8 @@ func kubernetesZone(ctx context.Context, address, account, node string) (string,
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/api/v1/nodes/"+url.PathEscape(node), http.NoBody) //nolint:gosec // Kubernetes sets the address
+	//nolint:gosec // Kubernetes sets the address
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/api/v1/nodes/"+url.PathEscape(node), http.NoBody)
 	if err != nil {
 		return "", fmt.Errorf("asking Kubernetes: %w", err)
 	}

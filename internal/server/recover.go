@@ -36,10 +36,18 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	meta, known := st.Meta()
 	folder, err := membership.OpenFolder(membership.System(), s.opts.FS, dir)
 	if err == nil && (!known || !folder.Member()) {
-		err = &Refusal{Setting: "data.dir", Err: fmt.Errorf("%s belongs to no member of a cluster", dir), Way: "name the folder of the node that is left with --data-dir; a node on its own needs no recovery"}
+		err = &Refusal{
+			Setting: "data.dir",
+			Err:     fmt.Errorf("%s belongs to no member of a cluster", dir),
+			Way:     "name the folder of the node that is left with --data-dir; a node on its own needs no recovery",
+		}
 	}
 	if err == nil && folder.Gateway {
-		err = &Refusal{Setting: "data.dir", Err: fmt.Errorf("%s belongs to a gateway, which holds no messages", dir), Way: "name the folder of a node with data"}
+		err = &Refusal{
+			Setting: "data.dir",
+			Err:     fmt.Errorf("%s belongs to a gateway, which holds no messages", dir),
+			Way:     "name the folder of a node with data",
+		}
 	}
 	if err == nil {
 		err = refuseRunningPeers(ctx, folder)
@@ -102,8 +110,9 @@ func (s *Server) refuseMissingShards(b *broker.Broker, host *replica.Host) error
 	}
 	return &Refusal{
 		Setting: "data.dir",
-		Err:     fmt.Errorf("%s is no whole backup: it lacks %d of the cluster's %d shards, such as shard %d", s.opts.Config.Data.Dir, len(missing), len(b.Shards()), missing[0]),
-		Way:     "start the nodes that are left, and run 'polylog cluster recover --shard 0' at one of them; or restore from object storage with --restore-from",
+		Err: fmt.Errorf("%s is no whole backup: it lacks %d of the cluster's %d shards, such as shard %d",
+			s.opts.Config.Data.Dir, len(missing), len(b.Shards()), missing[0]),
+		Way: "start the nodes that are left, and run 'polylog cluster recover --shard 0' at one of them; or restore from object storage with --restore-from",
 	}
 }
 

@@ -28,11 +28,13 @@ func TestRefusals(t *testing.T) {
 			[]string{"http.listen", "ports below 1024"},
 		},
 		{
-			"somebody else's address", refuseListen("kafka.listen", "--kafka-listen", "8.8.8.8:1", &net.OpError{Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}),
+			"somebody else's address",
+			refuseListen("kafka.listen", "--kafka-listen", "8.8.8.8:1", &net.OpError{Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}),
 			[]string{"does not have the address 8.8.8.8:1"},
 		},
 		{
-			"a name that does not resolve", refuseListen("kafka.listen", "--kafka-listen", "nohost:1", &net.DNSError{Err: "no such host", Name: "nohost"}),
+			"a name that does not resolve",
+			refuseListen("kafka.listen", "--kafka-listen", "nohost:1", &net.DNSError{Err: "no such host", Name: "nohost"}),
 			[]string{"no such host", "--kafka-listen"},
 		},
 		{"a locked folder", refuseData("d", fmt.Errorf("x: %w", store.ErrLocked)), []string{"data.dir: d is in use by another server", "--data-dir"}},

@@ -64,7 +64,8 @@ func (s *Server) restore(ctx context.Context, open func(url string) (bucket.Buck
 	} else if r.HasAccessKeys && c.AWS.SecretsKey == "" {
 		s.log.Warn("the backup lacks the key of the access keys' secrets: name the lost cluster's key with aws.secrets-key, or issue the access keys again")
 	}
-	if s.inspecting = c.Restore.Mode == config.RestoreInspect; s.inspecting && err == nil {
+	s.inspecting = c.Restore.Mode == config.RestoreInspect
+	if s.inspecting && err == nil {
 		err = replaceFile(s.opts.FS, c.Data.Dir, inspectFile, nil)
 	}
 	if err == nil {
@@ -91,7 +92,8 @@ func (s *Server) planRestore(ctx context.Context, open func(url string) (bucket.
 	o.At, badTime = c.Time()
 	o.Timeline, badTimeline = c.TimelineID()
 	var r *backup.Restore
-	if err = errors.Join(err, badTime, badTimeline); err == nil {
+	err = errors.Join(err, badTime, badTimeline)
+	if err == nil {
 		r, err = backup.PlanRestore(ctx, o)
 	}
 	if err != nil {
@@ -159,8 +161,11 @@ func (s *Server) markRestoring(exists bool) (err error) {
 	var f vfs.File
 	if !exists {
 		err = fs.Remove(fs.PathJoin(dir, restoringFile))
-	} else if f, err = fs.Create(fs.PathJoin(dir, restoringFile), vfs.WriteCategoryUnspecified); err == nil {
-		err = errors.Join(f.Sync(), f.Close())
+	} else {
+		f, err = fs.Create(fs.PathJoin(dir, restoringFile), vfs.WriteCategoryUnspecified)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
 	}
 	if err != nil {
 		return err

@@ -25,7 +25,8 @@ func addOrders(t *testing.T, s *Server) *shard.Partition {
 	var err error
 	if m.Topic("orders") == nil {
 		err = broker.Await(func(done func(error)) {
-			m.CreateTopics(nil, []metadata.NewTopic{{Name: "orders", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+			m.CreateTopics(nil, []metadata.NewTopic{{Name: "orders", Partitions: 1, Replication: -1}},
+				false, func(r []metadata.TopicResult) { done(r[0].Err) })
 		})
 	}
 	if err == nil {

@@ -24,9 +24,13 @@ func lossesAfterFetch(t *testing.T, s *Server, offset int64) string {
 	defer c.Close()
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version = 4
-	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: offset, PartitionMaxBytes: 1}}}}
+	fetch.Topics = []kmsg.FetchRequestTopic{{
+		Topic:      "orders",
+		Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: offset, PartitionMaxBytes: 1}},
+	}}
 	size := make([]byte, 4)
-	if _, err = c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, fetch, 1)); err == nil {
+	_, err = c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, fetch, 1))
+	if err == nil {
 		_, err = io.ReadFull(c, size)
 	}
 	if err != nil || binary.BigEndian.Uint32(size) == 0 {
@@ -64,7 +68,8 @@ func TestAReaderBeyondTheEndOfACopiedFolderIsReported(t *testing.T) {
 	start(t, older, c).Stop() // a restart neither ends the watch nor the warning
 	s = start(t, older, c)
 	wantQuiet("a reader at the end of a copy", s, 2)
-	if got := lossesAfterFetch(t, s, 4); !strings.HasPrefix(got, "warning") || !strings.Contains(got, `offset 4 of partition 0 of "orders", which ended at 2`) {
+	got := lossesAfterFetch(t, s, 4)
+	if !strings.HasPrefix(got, "warning") || !strings.Contains(got, `offset 4 of partition 0 of "orders", which ended at 2`) {
 		t.Errorf("a reader beyond the end of a copy: %s", got)
 	}
 	s.Stop()

@@ -210,7 +210,15 @@ func prepare(opts Options) *Server {
 	}
 	clusterTime := membership.NewClock(opts.Clock)
 	opts.Clock = clusterTime
-	s := &Server{opts: opts, clock: clusterTime, timers: timers, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), begun: make(chan struct{})}
+	s := &Server{
+		opts:    opts,
+		clock:   clusterTime,
+		timers:  timers,
+		log:     opts.Logger,
+		started: time.Now(),
+		failure: make(chan error, 1),
+		begun:   make(chan struct{}),
+	}
 	s.halt, s.haltLoops, s.haltLinks = func() {}, func() {}, func(context.Context) {}
 	s.meter.Now, s.damageFound = clusterTime.Now, make(chan struct{}, 1)
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)

@@ -174,7 +174,8 @@ func TestLocalhostIsEveryLoopbackAddress(t *testing.T) {
 	_, port, _ = net.SplitHostPort(taken.Addr().String())
 	c.AMQP.Listen = "localhost:" + port
 	var refusal *Refusal
-	if _, err := Start(t.Context(), Options{Config: c, Version: "test", FS: vfs.NewMem()}); !errors.As(err, &refusal) || refusal.Setting != "amqp.listen" {
+	if _, err := Start(t.Context(), Options{Config: c, Version: "test", FS: vfs.NewMem()}); !errors.As(err, &refusal) ||
+		refusal.Setting != "amqp.listen" {
 		t.Errorf("an address that is half another program's: %v", err)
 	}
 }

@@ -31,7 +31,8 @@ func TestLoopsAnswerWhileTheServerStops(t *testing.T) {
 			<-posted
 		}
 	})
-	if s.Stop(); s.StopError() != nil {
+	s.Stop()
+	if s.StopError() != nil {
 		t.Fatal(s.StopError())
 	}
 }
@@ -64,7 +65,8 @@ func TestAnEmbeddedServerLeavesNoLongTimer(t *testing.T) {
 	after(time.Second, "short")
 	after(time.Hour, "shortened").Reset(2 * time.Second)
 	s.Stop()
-	if virtual.Advance(2 * time.Hour); strings.Join(fired, " ") != "short shortened" {
+	virtual.Advance(2 * time.Hour)
+	if strings.Join(fired, " ") != "short shortened" {
 		t.Errorf("the timers %v have fired", fired)
 	}
 }

@@ -33,7 +33,8 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 	keys := bucket.Credentials{AccessKey: c.AccessKey, Role: c.Credentials == config.CredentialsRole}
 	if c.SecretKeyFile != "" {
 		secret, err := textfile.ReadFile(c.SecretKeyFile)
-		if keys.SecretKey = string(bytes.TrimSpace(secret)); err == nil && keys.SecretKey == "" {
+		keys.SecretKey = string(bytes.TrimSpace(secret))
+		if err == nil && keys.SecretKey == "" {
 			err = fmt.Errorf("%s is empty", c.SecretKeyFile)
 		}
 		if err != nil {
@@ -63,5 +64,10 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 func (s *Server) coldOptions() store.ColdOptions {
 	c := &s.opts.Config
 	size, _ := c.Tier.CacheBytes.Of(cmp.Or(s.store.Health().Total, assumedDisk)) // the setting was checked when it was read
-	return store.ColdOptions{FS: s.opts.FS, Dir: s.opts.FS.PathJoin(c.Data.Dir, coldFolder), CacheBytes: int64(size), Cores: runtime.GOMAXPROCS(0)}
+	return store.ColdOptions{
+		FS:         s.opts.FS,
+		Dir:        s.opts.FS.PathJoin(c.Data.Dir, coldFolder),
+		CacheBytes: int64(size),
+		Cores:      runtime.GOMAXPROCS(0),
+	}
 }

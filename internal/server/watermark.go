@@ -65,7 +65,14 @@ func (w *watermark) govern(jobs sheddable) {
 }
 
 func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached func() int64, log *slog.Logger) *watermark {
-	w := &watermark{readFile: readFile, giveBack: giveBack, cached: cached, mapped: func() int64 { return 0 }, log: log, total: machineMemory(readFile)}
+	w := &watermark{
+		readFile: readFile,
+		giveBack: giveBack,
+		cached:   cached,
+		mapped:   func() int64 { return 0 },
+		log:      log,
+		total:    machineMemory(readFile),
+	}
 	if n := uint64(containerMemory(readFile)); n > 0 && (w.total == 0 || n < w.total) {
 		w.total = n
 	}
@@ -131,7 +138,8 @@ func (w *watermark) watch(ctx context.Context) {
 func (w *watermark) overloadEnded() bool {
 	requests, answers := w.budget.Usage()
 	waits := requests.Waits + answers.Waits
-	if w.quiet++; waits == w.waits || requests.Reserved+answers.Reserved > 0 {
+	w.quiet++
+	if waits == w.waits || requests.Reserved+answers.Reserved > 0 {
 		w.quiet = 0
 	}
 	if w.quiet < quietLooks {
@@ -152,13 +160,15 @@ func (w *watermark) look() {
 		m.Used, m.Cache = w.used()
 		suspends = largest != nil && w.above(m, suspendPercent) // only now is it known not to be garbage
 	}
-	if w.lowest = min(w.lowest, m.Used); largest != nil {
+	w.lowest = min(w.lowest, m.Used)
+	if largest != nil {
 		w.graceEnds = time.Now().Add(graceTime)
 	}
 	was := m.Low
 	m.Low = w.exceeded(m) && (was || !w.inGrace(m))
 	if w.jobs != nil {
-		if w.jobs.SetPressed(w.above(m, pressedPercent)); suspends {
+		w.jobs.SetPressed(w.above(m, pressedPercent))
+		if suspends {
 			w.jobs.Suspend(largest)
 			w.again = time.Time{} // the next check must release the job's memory before it raises the alarm
 		} else if !w.exceeded(m) && largest == nil {
@@ -178,7 +188,8 @@ func (w *watermark) look() {
 // inGrace reports whether the alarm should wait, because jobs are giving way. The local store and the log hold
 // their large values for a while after they have stopped.
 func (w *watermark) inGrace(m shard.Memory) bool {
-	return time.Now().Before(w.graceEnds) && !w.above(m, gracePercent) && (w.total == 0 || float64(m.Used+m.Cache) < float64(w.total)*memoryShare)
+	return time.Now().Before(w.graceEnds) && !w.above(m, gracePercent) &&
+		(w.total == 0 || float64(m.Used+m.Cache) < float64(w.total)*memoryShare)
 }
 
 // afterAllocation implements job.MemoryLimits.Check. It costs a collection only if usage is high and has grown,
@@ -187,12 +198,14 @@ func (w *watermark) afterAllocation() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.now()
-	if m.Used, m.Cache = w.used(); m.Low || !w.above(m, collectPercent) || m.Used < w.lowest+m.Limit/memorySlack {
+	m.Used, m.Cache = w.used()
+	if m.Low || !w.above(m, collectPercent) || m.Used < w.lowest+m.Limit/memorySlack {
 		return
 	}
 	w.giveBack()
 	m.Used, m.Cache = w.used()
-	if w.lowest, w.graceEnds = m.Used, time.Now().Add(graceTime); w.above(m, pressedPercent) {
+	w.lowest, w.graceEnds = m.Used, time.Now().Add(graceTime)
+	if w.above(m, pressedPercent) {
 		w.again = time.Time{}
 		w.look()
 	}

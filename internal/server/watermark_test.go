@@ -121,7 +121,8 @@ func TestMemoryLimits(t *testing.T) {
 		}
 	}
 	// If the system reports no total, a percentage means no limit, and a size still applies.
-	nothing := newWatermark(func(string) ([]byte, error) { return nil, os.ErrNotExist }, func() {}, nothingCached, slog.New(slog.DiscardHandler))
+	nothing := newWatermark(func(string) ([]byte, error) { return nil, os.ErrNotExist }, func() {},
+		nothingCached, slog.New(slog.DiscardHandler))
 	if err := nothing.set("0%"); err != nil || nothing.now().Low || nothing.now().Used == 0 {
 		t.Errorf("%v, %+v", err, nothing.now())
 	}
@@ -141,7 +142,8 @@ func TestReservedMemoryRaisesNoAlarm(t *testing.T) {
 		t.Errorf("with 256 MiB reserved: %+v, a budget of %d MiB, %v", w.now(), w.budget.Limit()>>20, err)
 	}
 	client.Close()
-	if w.look(); !w.now().Low {
+	w.look()
+	if !w.now().Low {
 		t.Error("no alarm although nothing is reserved")
 	}
 }
@@ -200,7 +202,8 @@ func TestJobsGiveWayBeforeProducers(t *testing.T) {
 		m.used = 105
 		w.look()
 		m.spare = 40
-		if w.look(); m.spare > 0 {
+		w.look()
+		if m.spare > 0 {
 			t.Error("after a slow collection, the suspended job's garbage stays")
 		}
 	})
@@ -224,7 +227,8 @@ func TestJobsWaitForTheirGarbage(t *testing.T) {
 		{"memory in use", 99, 1, 98, 1},
 	} {
 		m.used, m.spare = c.used, c.spare
-		if w.afterAllocation(); m.used != c.left || jobs.suspended != c.suspended || w.now().Low {
+		w.afterAllocation()
+		if m.used != c.left || jobs.suspended != c.suspended || w.now().Low {
 			t.Fatalf("%s: %d MiB are left, jobs %+v, alarm %v", c.what, m.used, *jobs, w.now().Low)
 		}
 	}

@@ -42,7 +42,8 @@ func (c *catalog) SourceTable(from *syntax.FromConnector, declared bool) (string
 	case isImported:
 		return name, nil, nil
 	case name == "":
-		return "", nil, errorf(NotFound, from.Connector, "there is no connector %s; SHOW CONNECTORS lists them", syntax.FormatName(from.Connector.Text))
+		return "", nil, errorf(NotFound, from.Connector, "there is no connector %s; SHOW CONNECTORS lists them",
+			syntax.FormatName(from.Connector.Text))
 	}
 	table, err := c.describeTable(name, from.Table)
 	if err != nil {
@@ -77,7 +78,9 @@ func (e *Engine) checkCapture(q *storedQuery) error {
 
 // awaitedSource explains the wait of a query's joins for captured tables. obstacle is why the wait does not end by itself,
 // or "". hold is set if a source has yet to complete a flush. The texts name only the queries that sees accepts.
-func (e *Engine) awaitedSource(ctx context.Context, d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool) (obstacle string, hold *Hold) {
+func (e *Engine) awaitedSource(
+	ctx context.Context, d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool,
+) (obstacle string, hold *Hold) {
 	if p == nil || e.opts.Captures == nil {
 		return "", nil
 	}
@@ -98,7 +101,10 @@ func (e *Engine) awaitedSource(ctx context.Context, d *definitions, p *plan.Plan
 			return because(status.Obstacle), nil
 		}
 		if status.Flushed < status.Asked {
-			hold = &Hold{Watermark: int64(status.Flushed), Reason: because(fmt.Sprintf("the connector %q is behind, or takes a snapshot", q.spec.Feed.Connector))}
+			hold = &Hold{
+				Watermark: int64(status.Flushed),
+				Reason:    because(fmt.Sprintf("the connector %q is behind, or takes a snapshot", q.spec.Feed.Connector)),
+			}
 		}
 	}
 	return "", hold

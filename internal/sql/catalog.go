@@ -77,7 +77,8 @@ func (c *catalog) Relation(name string) *plan.Relation {
 	if r == nil {
 		return nil
 	}
-	if c.refusal = cmp.Or(c.refusal, r.err); r.declared == nil {
+	c.refusal = cmp.Or(c.refusal, r.err)
+	if r.declared == nil {
 		return nil
 	}
 	c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(r.declared.Topic))
@@ -125,7 +126,8 @@ func (c *catalog) Topic(name string) (_ plan.Topic, exists bool) {
 		return plan.Topic{}, false
 	}
 	t, err := c.topic(name)
-	if c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(name), err); err != nil {
+	c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(name), err)
+	if err != nil {
 		return plan.Topic{}, false
 	}
 	return plan.Topic{Name: name, Partitions: len(t.Partitions)}, true

@@ -98,7 +98,8 @@ func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
 
 // chainWarnings returns the warnings for a new query that reads what other queries write.
 func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
-	if warnings = append(d.orderWarnings(p), c.mergeWarnings(ctx, d, p)...); !exec.UsesTime(p) && p.Mode != plan.History {
+	warnings = append(d.orderWarnings(p), c.mergeWarnings(ctx, d, p)...)
+	if !exec.UsesTime(p) && p.Mode != plan.History {
 		return append(warnings, c.staleWarnings(ctx, d, p)...)
 	}
 	if w := c.heldWarning(ctx, p); w != "" {
@@ -122,7 +123,8 @@ func (c *caller) delayWarnings(d *definitions, p *plan.Plan) (warnings []string)
 	matters := exec.HasIdleTimeout(p) || len(p.Sources()) > 1 || slices.ContainsFunc(p.Sources(), merged)
 	for _, q := range d.queriesAbove(p) {
 		above := q.spec.Plan
-		if matters = matters || slices.ContainsFunc(above.Sources(), merged); exec.Delays(above) && !exec.HasIdleTimeout(above) {
+		matters = matters || slices.ContainsFunc(above.Sources(), merged)
+		if exec.Delays(above) && !exec.HasIdleTimeout(above) {
 			warnings = append(warnings, "The query's results wait for as long as "+mention(q, c.seesQuery)+" gets no input, because that query has "+
 				"EMIT FINAL or an outer join with a grace period. To avoid this, create that query WITH (IDLE_TIMEOUT='10 SECONDS').")
 		}

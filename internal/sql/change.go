@@ -111,9 +111,11 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if command.Sequence = c.revision(); p.Plan != nil {
+	command.Sequence = c.revision()
+	if p.Plan != nil {
 		command.QueryID = j.Name
-		command.Message = strings.TrimSpace(fmt.Sprintf("%s The query %s writes to %s.", command.Message, j.Name, syntax.FormatName(p.Plan.Sink.Relation)))
+		command.Message = strings.TrimSpace(fmt.Sprintf("%s The query %s writes to %s.",
+			command.Message, j.Name, syntax.FormatName(p.Plan.Sink.Relation)))
 	}
 	if p.Rebuild != nil && p.Relation.Captured != nil {
 		command.Message += " It takes a new snapshot."
@@ -228,7 +230,8 @@ func (c *change) createObjects(ctx context.Context) (schemaIDs, error) {
 		return schemaIDs{}, err
 	}
 	ids, created, err := c.register(ctx, c.planned.Subjects)
-	if c.createdSchemas = append(c.createdSchemas, created...); err != nil {
+	c.createdSchemas = append(c.createdSchemas, created...)
+	if err != nil {
 		return ids, err
 	}
 	return ids, c.createTopics(false)
@@ -274,7 +277,8 @@ func (c *caller) register(ctx context.Context, subjects []plan.Subject) (ids sch
 		}
 		v, err := c.registry().Lookup(ctx, name, request, false)
 		if registry.NotFound(err) {
-			if v, err = c.registry().Register(ctx, name, request); err == nil {
+			v, err = c.registry().Register(ctx, name, request)
+			if err == nil {
 				created = append(created, v)
 			}
 		}
@@ -321,7 +325,8 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 		if declared.Placement, err = c.newPlacement(jobCommand); err != nil {
 			return nil, err
 		}
-		if put.Definition, err = json.Marshal(&declared); declared.Table {
+		put.Definition, err = json.Marshal(&declared)
+		if declared.Table {
 			put.Kind, put.Captured = relation.Table, declared.Captured != nil
 		}
 		if declared.Table && c.mayKeepTombstones(declared.Topic) {

@@ -66,7 +66,8 @@ func (x *execution) createConnector(ctx context.Context, tree *syntax.CreateConn
 		if _, twice := config[name]; twice || p.Value.Kind == types.Null {
 			return nil, errorf(Invalid, p, "the setting %s is NULL or is set twice: remove it", name)
 		}
-		if config[name] = value; p.Value.Kind == types.Boolean {
+		config[name] = value
+		if p.Value.Kind == types.Boolean {
 			config[name] = strings.ToLower(value)
 		}
 	}
@@ -136,7 +137,8 @@ func isNotFound(err error) bool {
 
 func aboutConnector(name syntax.Name, err error) error {
 	if isNotFound(err) {
-		return errorf(NotFound, name, "there is no connector %s; SHOW CONNECTORS lists them, and a name in lower case needs back quotes", syntax.FormatName(name.Text))
+		return errorf(NotFound, name, "there is no connector %s; SHOW CONNECTORS lists them, and a name in lower case needs back quotes",
+			syntax.FormatName(name.Text))
 	}
 	return err
 }

@@ -139,7 +139,8 @@ func (e *Engine) checkTopics(q *storedQuery) error {
 	}
 	remedy := "TERMINATE " + q.Name
 	if !q.spec.Insert {
-		if remedy = "DROP STREAM "; p.Sink.Table {
+		remedy = "DROP STREAM "
+		if p.Sink.Table {
 			remedy = "DROP TABLE "
 		}
 		remedy += syntax.FormatName(p.Sink.Relation)
@@ -171,7 +172,14 @@ func (x *execution) changeOwner(client shard.Client, tree *syntax.AlterQuery) (A
 				return nil, errorf(Invalid, tree, "the user %s cannot run the query: %v", syntax.QuoteString(tree.Owner), err)
 			}
 			if sink := d.relation(q.spec.Plan.Sink.Relation); !q.spec.Insert && sink != nil {
-				change.Put = []relation.Relation{{Name: sink.Name, Kind: sink.Kind, Owner: tree.Owner, Topic: sink.Topic, Captured: sink.Captured, Definition: sink.Definition}}
+				change.Put = []relation.Relation{{
+					Name:       sink.Name,
+					Kind:       sink.Kind,
+					Owner:      tree.Owner,
+					Topic:      sink.Topic,
+					Captured:   sink.Captured,
+					Definition: sink.Definition,
+				}}
 			}
 		}
 		command := &job.SetOwner{ID: q.ID, Owner: metadata.OwnerOf(owner.who)}

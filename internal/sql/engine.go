@@ -67,7 +67,13 @@ type Engine struct {
 // New returns an engine. It allocates almost nothing. A broker can have only one.
 func New(o Options) *Engine {
 	workers := cmp.Or(o.Workers, max(runtime.GOMAXPROCS(0)/2, 1))
-	e := &Engine{opts: o, broker: o.Broker, turns: make(chan struct{}, workers), changing: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
+	e := &Engine{
+		opts:     o,
+		broker:   o.Broker,
+		turns:    make(chan struct{}, workers),
+		changing: make(chan struct{}, 1),
+		checking: make(chan struct{}, 1),
+	}
 	o.Broker.Metadata.GuardPartitions(e.checkPartitionChange)
 	o.Peers.Handle(serviceClientQueries, e.servePeer)
 	o.Peers.Handle(serviceAlarm, e.serveAlarm)

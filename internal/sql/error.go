@@ -88,7 +88,8 @@ func asError(err error, statement string) error {
 	if known, ok := errors.AsType[*Error](err); ok {
 		e = *known
 	} else if mistake, ok := errors.AsType[*syntax.Error](err); ok {
-		if e.Pos, e.Message = mistake.Pos, mistake.Message; mistake.Syntax {
+		e.Pos, e.Message = mistake.Pos, mistake.Message
+		if mistake.Syntax {
 			e.Kind = Syntax
 		} else if mistake.NotFound {
 			e.Kind = NotFound

@@ -108,7 +108,8 @@ func describeExport(q *storedQuery, stages map[string]int) Described {
 	sink := q.spec.Plan.Sink
 	x := Described{Name: sink.Relation, IsTable: sink.Table, IsInsert: q.spec.Insert, Stage: stages[sink.Relation] + 1}
 	for _, s := range q.spec.Plan.Sources() {
-		if x.Stage = max(x.Stage, stages[s.Relation]+1); !s.Table || stages[s.Relation] == 0 {
+		x.Stage = max(x.Stage, stages[s.Relation]+1)
+		if !s.Table || stages[s.Relation] == 0 {
 			x.Inputs = append(x.Inputs, s.Topic)
 		}
 	}
@@ -129,7 +130,8 @@ func (d *definitions) knownColumns(p *plan.Plan) map[string]int {
 	for _, source := range p.Sources() {
 		add(source.Relation, source.Layout)
 	}
-	if add(p.Sink.Relation, p.Sink.Layout); len(known) == 0 {
+	add(p.Sink.Relation, p.Sink.Layout)
+	if len(known) == 0 {
 		return nil
 	}
 	return known
@@ -167,7 +169,11 @@ func declaration(r *plan.Relation) string {
 		if c.Part == plan.PartKey && r.KeyFormat.SchemaID != 0 || c.Part == plan.PartValue && r.ValueFormat.SchemaID != 0 {
 			continue // the id stands for these columns
 		}
-		role := map[plan.Part]string{plan.PartKey: " KEY", plan.PartHeaders: " HEADERS", plan.PartHeader: " HEADER(" + syntax.QuoteString(c.Header) + ")"}[c.Part]
+		role := map[plan.Part]string{
+			plan.PartKey:     " KEY",
+			plan.PartHeaders: " HEADERS",
+			plan.PartHeader:  " HEADER(" + syntax.QuoteString(c.Header) + ")",
+		}[c.Part]
 		if c.Part == plan.PartKey && r.Table {
 			role = " PRIMARY KEY"
 		}
@@ -177,7 +183,8 @@ func declaration(r *plan.Relation) string {
 	if r.ReadOnly {
 		text += "SOURCE "
 	}
-	if text += strings.ToUpper(r.Kind()) + " " + syntax.FormatName(r.Name); len(columns) > 0 {
+	text += strings.ToUpper(r.Kind()) + " " + syntax.FormatName(r.Name)
+	if len(columns) > 0 {
 		text += " (" + strings.Join(columns, ", ") + ")"
 	}
 	return text + " WITH (" + strings.Join(withClause(r), ", ") + ");"
@@ -205,7 +212,8 @@ func withClause(r *plan.Relation) (with []string) {
 	if usual, _ := (format.Spec{Name: r.ValueFormat.Name}).WithWrapping(1, nil); r.ValueFormat.Unwrapped && !usual.Unwrapped {
 		with = append(with, "WRAP_SINGLE_VALUE=false")
 	}
-	if add("WINDOW_TYPE", string(r.KeyFormat.Window)); r.KeyFormat.WindowSize > 0 {
+	add("WINDOW_TYPE", string(r.KeyFormat.Window))
+	if r.KeyFormat.WindowSize > 0 {
 		add("WINDOW_SIZE", syntax.FormatDuration(time.Duration(r.KeyFormat.WindowSize)*time.Millisecond))
 	}
 	if t := r.Timestamp; t != nil {

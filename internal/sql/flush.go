@@ -92,7 +92,8 @@ func (x *execution) flushWave(ctx context.Context, wave []*storedQuery, blocked 
 	alarms := sync.OnceValue(func() []byte { return bytes.Join(x.engine.askPeers(ctx, serviceAlarm, nil), []byte("; ")) })
 	for i, q := range wave {
 		if outcomes[i] == nil {
-			if *blocked = append(*blocked, q); x.seesQuery(q) {
+			*blocked = append(*blocked, q)
+			if x.seesQuery(q) {
 				x.warn("The query %s was not flushed, because it waits for a query that was not flushed.", q.Name)
 			}
 			continue
@@ -120,7 +121,8 @@ func (x *execution) awaitFlush(ctx context.Context, q *storedQuery, outcome <-ch
 			return errRebuildHeld
 		}
 		if held := x.heldWarning(ctx, q.spec.Plan); held != "" && !warned {
-			if warned = true; x.seesQuery(q) {
+			warned = true
+			if x.seesQuery(q) {
 				x.warn("The query %s was not flushed completely, because %s.", q.Name, held)
 			}
 			if exec.WaitsForBarriers(q.spec.Plan) {
@@ -152,7 +154,8 @@ func (x *execution) flushFailure(q *storedQuery, outcome error, alarms func() []
 	}
 	kind := kindOf(outcome)
 	if blocked, ok := errors.AsType[*job.BlockedError](outcome); ok {
-		if kind = Unavailable; blocked.Full {
+		kind = Unavailable
+		if blocked.Full {
 			kind = Overloaded
 		} else if len(alarms()) > 0 {
 			outcome = fmt.Errorf("%w; %s", outcome, alarms())

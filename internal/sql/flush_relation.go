@@ -17,7 +17,8 @@ import (
 func (x *execution) flushRelation(ctx context.Context, name syntax.Name) (Answer, error) {
 	r, queries, err := x.runningQueriesOf(ctx, name)
 	for current := false; err == nil && !current; {
-		if current, err = x.flushSources(ctx, queries); err == nil {
+		current, err = x.flushSources(ctx, queries)
+		if err == nil {
 			r, queries, err = x.runningQueriesOf(ctx, name)
 		}
 	}
@@ -49,10 +50,12 @@ func (x *execution) flushRelation(ctx context.Context, name syntax.Name) (Answer
 func (x *execution) runningQueriesOf(ctx context.Context, name syntax.Name) (r *plan.Relation, queries []*storedQuery, _ error) {
 	d := x.engine.definitions(x.tenant)
 	c := &catalog{caller: &x.caller, definitions: d}
-	if r = c.Relation(name.Text); c.refusal != nil {
+	r = c.Relation(name.Text)
+	if c.refusal != nil {
 		return nil, nil, c.refusal
 	} else if r == nil {
-		return nil, nil, errorf(NotFound, name, "there is no stream or table %s%s", syntax.FormatName(name.Text), syntax.DidYouMean(name.Text, c.RelationNames()))
+		return nil, nil, errorf(NotFound, name, "there is no stream or table %s%s",
+			syntax.FormatName(name.Text), syntax.DidYouMean(name.Text, c.RelationNames()))
 	}
 	for names := []string{r.Name}; len(names) > 0; names = names[1:] {
 		stored := d.relation(names[0])

@@ -56,8 +56,10 @@ func TestWhichLateRowsWarn(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.declare("STREAM", "a")
 	for name, window := range map[string]string{
-		"tumbling": "TUMBLING (SIZE 1 SECOND)", "hopping": "HOPPING (SIZE 1 MINUTE, ADVANCE BY 1 SECOND)",
-		"tolerant": "TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS)", "overlapping": "HOPPING (SIZE 1 MINUTE, ADVANCE BY 1 SECOND, GRACE PERIOD 0 SECONDS)",
+		"tumbling":    "TUMBLING (SIZE 1 SECOND)",
+		"hopping":     "HOPPING (SIZE 1 MINUTE, ADVANCE BY 1 SECOND)",
+		"tolerant":    "TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS)",
+		"overlapping": "HOPPING (SIZE 1 MINUTE, ADVANCE BY 1 SECOND, GRACE PERIOD 0 SECONDS)",
 	} {
 		n.run("CREATE TABLE " + name + " AS SELECT k, COUNT(*) AS n FROM a WINDOW " + window + " GROUP BY k EMIT FINAL")
 	}

@@ -34,7 +34,11 @@ func (x *execution) insertValues(ctx context.Context) (Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, value, timestamp, err := planned.Insert.Evaluate(&function.Context{Arena: &types.Arena{}, Now: x.engine.now(), Random: randomSource{}})
+	key, value, timestamp, err := planned.Insert.Evaluate(&function.Context{
+		Arena:  &types.Arena{},
+		Now:    x.engine.now(),
+		Random: randomSource{},
+	})
 	if err != nil {
 		return nil, errorf(Invalid, x.statement.Tree, "%w", err)
 	}
@@ -91,7 +95,13 @@ func (c *caller) newInserter(ctx context.Context, planned *plan.Result) (*Insert
 	if err != nil {
 		return nil, err
 	}
-	return &Inserter{Columns: slices.Concat(layout.KeyColumns, layout.ValueColumns), caller: *c, relation: r, keys: len(layout.KeyColumns), encoder: encoder}, nil
+	return &Inserter{
+		Columns:  slices.Concat(layout.KeyColumns, layout.ValueColumns),
+		caller:   *c,
+		relation: r,
+		keys:     len(layout.KeyColumns),
+		encoder:  encoder,
+	}, nil
 }
 
 // Insert writes rows, and returns when they are committed. Each row is a JSON object, whose
@@ -137,7 +147,8 @@ func (in *Inserter) encode(rows [][]byte) (records []record.Record, _ error) {
 			return records, fmt.Errorf("reading the row: %w", err)
 		}
 		for i := range values {
-			if values[i], row.Bytes = types.ReadValue(row.Bytes); values[i].Null && i < in.keys && in.relation.Table {
+			values[i], row.Bytes = types.ReadValue(row.Bytes)
+			if values[i].Null && i < in.keys && in.relation.Table {
 				return records, fmt.Errorf("%s is the table's primary key, so it cannot be NULL", syntax.FormatName(in.Columns[i].Name))
 			}
 		}

@@ -80,7 +80,8 @@ func TestQueryWarnsAfterARecovery(t *testing.T) {
 	equal(t, fmt.Sprint(warns(id), len(n.engine.QueriesIn(sink)), len(n.engine.QueriesIn(record.MetadataShard))), "false 1 0")
 	check(t, brokertest.RecoverAlone(b, host, sink, broker.Await))
 	for _, statement := range []string{"FLUSH", "RESUME ALL", "PAUSE " + id, "RESUME " + id, copied} {
-		if n.run(statement); !warns(id) {
+		n.run(statement)
+		if !warns(id) {
 			t.Errorf("no warning after %s", statement)
 		}
 	}

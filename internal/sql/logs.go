@@ -172,7 +172,9 @@ func readError(topic string, err error) error {
 }
 
 // Read implements local.Topics.
-func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes int, visit func([]byte) bool) (next record.Offset, err error) {
+func (l *logs) Read(
+	topic string, partition int, from record.Offset, maxBytes int, visit func([]byte) bool,
+) (next record.Offset, err error) {
 	log, err := l.partition(topic, partition)
 	if err != nil {
 		return 0, err
@@ -269,7 +271,8 @@ func (l *logs) Schema(ref schema.Ref) (*schema.Compiled, error) {
 
 // catchUp waits for what earlier calls have answered "not yet" about, and reports whether there was any.
 func (l *logs) catchUp(ctx context.Context) (waited bool, err error) {
-	if waited = l.schemasWanted; waited {
+	waited = l.schemasWanted
+	if waited {
 		l.checkedTo = map[record.PartitionID]record.Offset{}
 		for _, i := range l.interests(nil) {
 			l.checkedTo[i.Partition.ID()] = i.Seen
@@ -354,7 +357,8 @@ func (l *logs) repeatRead(ctx context.Context, topic string, partition int, from
 		next, more, err := read(from)
 		if errors.Is(err, exec.ErrNotYet) || err == nil && more && next <= from {
 			var waited bool
-			if waited, err = l.catchUp(ctx); err == nil && !waited {
+			waited, err = l.catchUp(ctx)
+			if err == nil && !waited {
 				err = l.engine.sleep(ctx, retryInterval)
 			}
 			bounds, _ := l.topics[topic].Partitions[partition].LastBounds()

@@ -22,7 +22,8 @@ func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
 		if n <= 0 {
 			return
 		}
-		if causes = append(causes, fmt.Sprintf(cause, n)); !slices.Contains(fixes, fix) {
+		causes = append(causes, fmt.Sprintf(cause, n))
+		if !slices.Contains(fixes, fix) {
 			fixes = append(fixes, fix)
 		}
 	}

@@ -39,7 +39,8 @@ func (n *node) awaitWarning(text string) []string {
 	defer cancel()
 	for {
 		rows := n.query(text)
-		if rows.Close(); len(rows.Warnings) > 0 {
+		rows.Close()
+		if len(rows.Warnings) > 0 {
 			return rows.Warnings
 		}
 		check(n.t, n.engine.sleep(ctx, retryInterval))
@@ -140,7 +141,11 @@ func TestManyLateRowsWarnUntilAccepted(t *testing.T) {
 // Each restart of a task forgets its recent rows, so the share of all rows counts too.
 func TestLargeShareOfLateRowsWarnsWithoutBursts(t *testing.T) {
 	q := &storedQuery{Job: &job.Job{}}
-	for losses, warns := range map[task.Losses]bool{{Late: 99, Read: 99}: false, {Late: 100, Read: 1000}: true, {Late: 100, Read: 1001}: false} {
+	for losses, warns := range map[task.Losses]bool{
+		{Late: 99, Read: 99}:    false,
+		{Late: 100, Read: 1000}: true,
+		{Late: 100, Read: 1001}: false,
+	} {
 		equal(t, q.lossWarning(nil, losses) != "", fmt.Sprint(warns))
 	}
 }

@@ -49,7 +49,8 @@ func (m *merger) add(row exec.Row) {
 		m.held = map[string]heldRow{}
 	}
 	m.bytes, m.added = m.bytes+size-m.held[string(m.key)].bytes, m.added+1
-	if m.held[string(m.key)] = (heldRow{row, m.added, size}); m.bytes > m.maxBytes {
+	m.held[string(m.key)] = heldRow{row, m.added, size}
+	if m.bytes > m.maxBytes {
 		m.flush()
 	}
 }

@@ -27,7 +27,8 @@ func TestLookUpsIntoMergedChangesAreReported(t *testing.T) {
 				n.run("FLUSH")
 				wrong := drain(n.query("SELECT id FROM " + stream + " WHERE n IS NULL OR n <> id / 7 + 1"))
 				q := n.writerOf(stream)
-				if want := fmt.Sprintf("because %d records of the stream are from a time", len(wrong)); table == "counts" && !strings.Contains(q.Warning, want) {
+				want := fmt.Sprintf("because %d records of the stream are from a time", len(wrong))
+				if table == "counts" && !strings.Contains(q.Warning, want) {
 					t.Errorf("the warning is %q, want %q", q.Warning, want)
 				}
 				n.warns([]string{q.Warning}, "the joined table has merged changes")

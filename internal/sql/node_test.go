@@ -60,11 +60,24 @@ func startLimitedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits 
 	return startWrappedNode(t, b, memoryBytes, limits, func(k *task.Kind) job.Kind { return k })
 }
 
-func startWrappedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits job.MemoryLimits, wrap func(*task.Kind) job.Kind, adjust ...func(*job.Options)) *node {
+func startWrappedNode(
+	t *testing.T,
+	b *broker.Broker,
+	memoryBytes int64,
+	limits job.MemoryLimits,
+	wrap func(*task.Kind) job.Kind,
+	adjust ...func(*job.Options),
+) *node {
 	log, memory := slog.New(slog.DiscardHandler), store.NewMemory(memoryBytes)
 	disk := diskstore.New(vfs.NewMem(), "sql", 1<<20, log)
 	tasks := task.NewKind(task.Options{Broker: b, Clock: clock.System(), Logger: log, Memory: memory, Store: disk})
-	options := job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: wrap(tasks)}, Clock: clock.System(), Logger: log, Memory: limits}
+	options := job.Options{
+		Broker: b,
+		Kinds:  map[string]job.Kind{task.KindName: wrap(tasks)},
+		Clock:  clock.System(),
+		Logger: log,
+		Memory: limits,
+	}
 	for _, f := range adjust {
 		f(&options)
 	}
@@ -152,7 +165,8 @@ func (n *node) createTopic(name string, configs ...metadata.Config) {
 
 func (n *node) growTopic(name string, partitions int32) error {
 	return broker.Await(func(done func(error)) {
-		n.broker.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: name, Partitions: partitions}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		n.broker.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: name, Partitions: partitions}},
+			false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 
@@ -192,7 +206,8 @@ func (c *client) refuses(text string, kind ErrorKind, message string) {
 	_, err := c.Run(c.t.Context(), text)
 	if statement, _ := c.Parse(text); strings.HasPrefix(text, "SELECT") {
 		var rows *Rows
-		if rows, err = c.Query(c.t.Context(), statement); err == nil {
+		rows, err = c.Query(c.t.Context(), statement)
+		if err == nil {
 			drain(rows)
 			err = rows.Err()
 		}

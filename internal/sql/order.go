@@ -99,7 +99,8 @@ func (d *definitions) joinedTables(p *plan.Plan) (writers []*storedQuery) {
 // isLookedUp reports whether a persistent query joins a stream with the past rows of a table's topic.
 func (d *definitions) isLookedUp(topic string) bool {
 	return slices.ContainsFunc(d.queries, func(q *storedQuery) bool {
-		return q.spec.Plan != nil && slices.ContainsFunc(d.joinedTables(q.spec.Plan), func(w *storedQuery) bool { return w.spec.Plan.Sink.Topic == topic })
+		return q.spec.Plan != nil &&
+			slices.ContainsFunc(d.joinedTables(q.spec.Plan), func(w *storedQuery) bool { return w.spec.Plan.Sink.Topic == topic })
 	})
 }
 

@@ -42,7 +42,8 @@ func TestJoinWithAnotherQuerysAggregate(t *testing.T) {
 func TestWarningsOfRowsOutOfTimeOrder(t *testing.T) {
 	const unordered = "join a subquery with that query's SELECT"
 	n := startNode(t, plentyOfMemory)
-	n.run(declareShop + everyChange + repartition + "CREATE STREAM copied WITH (RETENTION_MS=-1) AS SELECT * FROM r; CREATE TABLE mixed" + runningCount + "copied GROUP BY id % 7")
+	n.run(declareShop + everyChange + repartition +
+		"CREATE STREAM copied WITH (RETENTION_MS=-1) AS SELECT * FROM r; CREATE TABLE mixed" + runningCount + "copied GROUP BY id % 7")
 	n.warnsOf(joinWithCount("a", "mixed"), unordered)
 	n.warnsOf("CREATE TABLE latest AS SELECT id, LATEST_BY_OFFSET(placed) AS v FROM r GROUP BY id", "offsets are not in time order")
 

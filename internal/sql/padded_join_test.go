@@ -21,7 +21,10 @@ func TestPaddedColumnFindsNoPartner(t *testing.T) {
 				if first == "FULL" && kinds[0] != kinds[1] || second == "RIGHT" && kinds[0] != kinds[2] || second == "FULL" && kinds[2] == 't' {
 					continue
 				}
-				n.selects(fmt.Sprintf("SELECT 10 * IFNULL(a.v, 0) + IFNULL(c.v, 0) AS x"+from+" ORDER BY x", kinds[0], first, kinds[1], second, kinds[2]), strings.Fields(want)...)
+				n.selects(
+					fmt.Sprintf("SELECT 10 * IFNULL(a.v, 0) + IFNULL(c.v, 0) AS x"+from+" ORDER BY x", kinds[0], first, kinds[1], second, kinds[2]),
+					strings.Fields(want)...,
+				)
 			}
 		}
 	}
@@ -31,7 +34,8 @@ func TestPaddedColumnFindsNoPartner(t *testing.T) {
 
 	// The key is still selected by a.id, and a group takes back the previous result.
 	left := fmt.Sprintf(from, 't', "LEFT", 't', "LEFT", 't')
-	n.run("CREATE TABLE found AS SELECT a.id, c.v" + left + "; CREATE TABLE sums AS SELECT a.v, SUM(IFNULL(c.v, 0)) AS total" + left + " GROUP BY a.v; FLUSH")
+	n.run("CREATE TABLE found AS SELECT a.id, c.v" + left +
+		"; CREATE TABLE sums AS SELECT a.v, SUM(IFNULL(c.v, 0)) AS total" + left + " GROUP BY a.v; FLUSH")
 	n.selects("SELECT total FROM sums ORDER BY total", "0", "1")
 	n.run("CREATE OR REPLACE TABLE found AS SELECT a.id, c.v" + left + "; INSERT INTO sb VALUES (2, 2); FLUSH")
 	n.selects("SELECT total FROM sums ORDER BY total", "1", "2")

@@ -28,7 +28,11 @@ func TestAJoinTakesAPartitionsLastRecordUpToItsTime(t *testing.T) {
 		n.put("clicks", start+time, fmt.Sprint("a=", time))
 	}
 	n.run("CREATE STREAM joined AS " + fmt.Sprintf(joinPages, "kept") + "; FLUSH")
-	for _, query := range []string{fmt.Sprintf(joinPages, "kept"), fmt.Sprintf(joinPages, "(SELECT id, SUM(v) AS v FROM kept GROUP BY id) sums"), "SELECT * FROM joined"} {
+	for _, query := range []string{
+		fmt.Sprintf(joinPages, "kept"),
+		fmt.Sprintf(joinPages, "(SELECT id, SUM(v) AS v FROM kept GROUP BY id) sums"),
+		"SELECT * FROM joined",
+	} {
 		n.selects(query, `"a" 3 1`, `"a" 7 5`, `"a" 20 5`, `"a" 40 30`)
 	}
 }

@@ -56,7 +56,8 @@ func (e *Engine) perform(request clientRequest) (found []*Query) {
 		case r.tenant != request.Tenant || r.ctx.Err() != nil:
 		case !request.Admin && (request.User == "" || request.User != r.who.Name):
 		case request.ID == "" && r.info.Plan != nil, strings.EqualFold(r.info.ID, request.ID):
-			if found = append(found, r.describe(request.WithStatus)); request.Terminate {
+			found = append(found, r.describe(request.WithStatus))
+			if request.Terminate {
 				r.cancel(errTerminated)
 			}
 		}
@@ -76,7 +77,8 @@ func (e *Engine) servePeer(text []byte) []byte {
 			q.Plan = &plan.Plan{Mode: q.Plan.Mode}
 		}
 		described, _ := json.Marshal(q) // plain structs always encode
-		if size += len(described); size > maxPeerAnswerBytes && len(all) > 0 {
+		size += len(described)
+		if size > maxPeerAnswerBytes && len(all) > 0 {
 			break
 		}
 		all = append(all, described)
@@ -154,7 +156,8 @@ func (x *execution) clientQueries(ctx context.Context, withStatus bool) []*Query
 		all, silent = append(all, theirs...), silent-1
 	}
 	if silent > 0 {
-		x.result.Warnings = append(x.result.Warnings, fmt.Sprintf("%d of the other nodes did not answer, so their clients' queries are missing: try again.", silent))
+		x.result.Warnings = append(x.result.Warnings,
+			fmt.Sprintf("%d of the other nodes did not answer, so their clients' queries are missing: try again.", silent))
 	}
 	return all
 }

@@ -105,7 +105,8 @@ func TestInsertIntoATableWithOtherKeyColumns(t *testing.T) {
 
 func TestNoRowOfAQueryIsMisplaced(t *testing.T) {
 	scalars := []string{
-		"page", "page, n + 0", "page, -1e0 / n", "page, -0e0 * n", "page, SQRT(n)", "page, CAST(n AS DECIMAL(30, 2))", "page, TO_BYTES(page, 'utf8')",
+		"page", "page, n + 0", "page, -1e0 / n", "page, -0e0 * n", "page, SQRT(n)",
+		"page, CAST(n AS DECIMAL(30, 2))", "page, TO_BYTES(page, 'utf8')",
 		"page, FROM_UNIXTIME(n)", "page, (n > 1)", "page, SUBSTRING(page, 2)", "page, TO_BYTES(SUBSTRING(page, 2), 'utf8')",
 		"page, FROM_DAYS(CAST(n AS INT))", "page, CAST(FROM_UNIXTIME(n) AS TIME)",
 	}
@@ -117,7 +118,8 @@ func TestNoRowOfAQueryIsMisplaced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t, plentyOfMemory)
 			n.run(fmt.Sprintf(declareClicks, 1))
-			n.put("clicks", n.engine.now(), "a=1", "b\xff=2", "\"é\u2028\x01<=3", "d=0", "e=", "f=-9223372036854775808", " g,\n =-1", "h=9223372036854775807")
+			n.put("clicks", n.engine.now(), "a=1", "b\xff=2", "\"é\u2028\x01<=3", "d=0",
+				"e=", "f=-9223372036854775808", " g,\n =-1", "h=9223372036854775807")
 			keys := scalars
 			if name != "DELIMITED" {
 				keys = append(keys, nested...)

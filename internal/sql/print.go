@@ -114,7 +114,8 @@ func (p *Printer) step(now int64) (local.Status, error) {
 	}
 	p.offsets = append(p.offsets, make([]record.Offset, partitions-len(p.offsets))...)
 	for i := 0; i < partitions && !status.More && p.left > 0; i++ {
-		if status.More, err = p.read(p.turn); errors.Is(err, exec.ErrNotYet) {
+		status.More, err = p.read(p.turn)
+		if errors.Is(err, exec.ErrNotYet) {
 			status.WakeAt = now + retryInterval.Milliseconds()
 		} else if err != nil {
 			return status, err
@@ -199,7 +200,8 @@ func (*Printer) progress() (exec.Counters, int64) { return exec.Counters{}, 0 }
 
 // Next waits for at least one record, and returns false when the PRINT has ended.
 func (p *Printer) Next() bool {
-	if p.batch, p.bytes = nil, 0; p.running.next(p) {
+	p.batch, p.bytes = nil, 0
+	if p.running.next(p) {
 		return true
 	}
 	p.batch = nil

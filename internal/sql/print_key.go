@@ -53,7 +53,8 @@ func (k *keyPrinter) printable(idHeader, data []byte) (text, formatName string) 
 		if window == "" || err != nil || !declared && (len(key) == 0 || start < earliestWindow || end < start || end >= latestWindow) {
 			continue
 		}
-		switch text, formatName = k.withoutWindow(idHeader, key); {
+		text, formatName = k.withoutWindow(idHeader, key)
+		switch {
 		case window == format.Session:
 			return fmt.Sprintf("[%s@%d/%d]", text, start, end), "SESSION(" + formatName + ")"
 		case declared:

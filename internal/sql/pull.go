@@ -49,7 +49,8 @@ func (r *running) currentRows(source *plan.Source, skipped *exec.Counters) (loca
 	}
 	t := r.logs.topics[source.Topic]
 	skip := func(bad exec.Problem) {
-		if skipped[bad.Reason]++; bad.Err != nil {
+		skipped[bad.Reason]++
+		if bad.Err != nil {
 			bad.Topic = source.Topic
 			r.report(bad)
 		}
@@ -57,7 +58,8 @@ func (r *running) currentRows(source *plan.Source, skipped *exec.Counters) (loca
 	rows := &tableRows{logs: r.logs, ranges: keyRanges(source), skip: skip}
 	feeder := &tableFeeder{running: r, source: source, skip: skip}
 	err := r.retry(func() (err error) {
-		if feeder.decoder, err = exec.NewTableDecoder(source, r.logs); errors.Is(err, format.ErrNotYet) {
+		feeder.decoder, err = exec.NewTableDecoder(source, r.logs)
+		if errors.Is(err, format.ErrNotYet) {
 			return exec.ErrNotYet
 		} else if err != nil {
 			return err
@@ -183,7 +185,8 @@ func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) erro
 		c.Apply(int64(r.Offset), f.key, nil)
 		return nil
 	default:
-		if f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), r.Timestamp); !tombstone {
+		f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), r.Timestamp)
+		if !tombstone {
 			f.value = appendStoredRecord(f.value, r)
 		}
 	}
@@ -222,7 +225,10 @@ func keyRanges(source *plan.Source) (ranges []keyRange) {
 		key = append([]byte{rowPrefix}, key...)
 		r := keyRange{key, store.PrefixEnd(key)}
 		if source.KeyFormat.Window != "" {
-			r = keyRange{store.AppendTime(slices.Clip(key), l.WindowStart.Min), store.PrefixEnd(store.AppendTime(slices.Clip(key), l.WindowStart.Max))}
+			r = keyRange{
+				store.AppendTime(slices.Clip(key), l.WindowStart.Min),
+				store.PrefixEnd(store.AppendTime(slices.Clip(key), l.WindowStart.Max)),
+			}
 		}
 		ranges = append(ranges, r)
 	}
@@ -288,7 +294,8 @@ func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes i
 			return 0, unreadableCopy(err)
 		}
 		for _, e := range entries {
-			if room -= len(e.key) + len(e.stored); len(e.stored) > 0 && (len(t.cursors) == 1 || e.claim.Partition == int64(partition)) {
+			room -= len(e.key) + len(e.stored)
+			if len(e.stored) > 0 && (len(t.cursors) == 1 || e.claim.Partition == int64(partition)) {
 				t.add(&e)
 			}
 		}
@@ -354,7 +361,12 @@ func (t *tableRows) scan(r keyRange, share int) (entries []tableEntry, resume []
 // add adds a stored record to the batch, unless it is bad.
 func (t *tableRows) add(e *tableEntry) {
 	if e.bad {
-		t.skip(exec.Problem{Reason: exec.Counter(e.stored[0]), Err: errors.New(string(e.stored[1:])), Partition: int32(e.claim.Partition), Offset: e.offset})
+		t.skip(exec.Problem{
+			Reason:    exec.Counter(e.stored[0]),
+			Err:       errors.New(string(e.stored[1:])),
+			Partition: int32(e.claim.Partition),
+			Offset:    e.offset,
+		})
 		return
 	}
 	in, r, n := codec.NewReader(e.stored), &t.record, len(e.stored)

@@ -26,7 +26,8 @@ func (f *tableFeeder) applySkipped(c *store.Copy, partition int, r *record.Recor
 		f.skip(bad)
 		return
 	}
-	if f.value = codec.AppendBool(codec.AppendVarint(f.value[:0], r.Offset), bad.InKey); bad.Err != nil {
+	f.value = codec.AppendBool(codec.AppendVarint(f.value[:0], r.Offset), bad.InKey)
+	if bad.Err != nil {
 		f.value = append(f.value, bad.Err.Error()...)
 	}
 	c.Apply(int64(r.Offset), f.key, f.value)
@@ -39,7 +40,12 @@ func (t *tableRows) reportSkipped() error {
 		p := t.partitions[i]
 		err := p.view.Scan([]byte{skippedPrefix}, nil, func(key, value []byte) bool {
 			in := codec.NewReader(value)
-			bad := exec.Problem{Reason: exec.Counter(key[1]), Partition: int32(i), Offset: record.Offset(in.Varint(0, math.MaxInt64)), InKey: in.Bool()}
+			bad := exec.Problem{
+				Reason:    exec.Counter(key[1]),
+				Partition: int32(i),
+				Offset:    record.Offset(in.Varint(0, math.MaxInt64)),
+				InKey:     in.Bool(),
+			}
 			if bad.Offset < p.logStart {
 				return true
 			}

@@ -19,7 +19,8 @@ func (n *node) put(topic string, time int64, keysAndValues ...string) {
 	for _, text := range keysAndValues {
 		r := record.Record{Timestamp: time}
 		key, value, found := strings.Cut(text, "=")
-		if r.Key = []byte(key); found {
+		r.Key = []byte(key)
+		if found {
 			r.Value = []byte(value)
 		}
 		records = append(records, r)
@@ -122,7 +123,8 @@ func TestPullReportsBadRecords(t *testing.T) {
 		t.Helper()
 		r := n.query(query)
 		equal(t, drain(r), rows)
-		if got := r.LastProblem(); strings.Contains(got, `topic "p", partition 0, offset 2`) != (count > 0) || r.Counters()[exec.Undecodable] != count {
+		got := r.LastProblem()
+		if strings.Contains(got, `topic "p", partition 0, offset 2`) != (count > 0) || r.Counters()[exec.Undecodable] != count {
 			t.Errorf("%s: the problem is %q, and the counters are %v", query, got, r.Counters())
 		}
 	}
@@ -206,7 +208,8 @@ func TestCompactionChangesNoRow(t *testing.T) {
 			CREATE TABLE copied AS SELECT * FROM p`)
 		now := n.engine.now()
 		for key, last := range map[string][]byte{"updated": []byte("3"), "deleted": nil} {
-			if n.putIn("p", 1, now-2000, key, []byte("1")); !compacted {
+			n.putIn("p", 1, now-2000, key, []byte("1"))
+			if !compacted {
 				n.putIn("p", 0, now-1000, key, []byte("2"))
 			}
 			n.run("FLUSH")

@@ -38,7 +38,8 @@ func (c *change) supersede(create *jobstate.Create) (jobstate.Command, error) {
 	if old == nil {
 		return create, nil
 	}
-	if create.Name, create.Owner = old.Name, old.Owner; old.State == jobstate.Paused {
+	create.Name, create.Owner = old.Name, old.Owner
+	if old.State == jobstate.Paused {
 		create.State = jobstate.Paused
 	}
 	return &jobstate.Supersede{ID: old.ID, Next: create.Job}, nil

@@ -94,7 +94,9 @@ func TestRebuildWaitsForTheOldQuerysOutput(t *testing.T) {
 	t.Parallel()
 	b, _ := brokertest.RunningAlone(t)
 	old := &lingering{Asker: job.LocalAsker(b)}
-	n := startWrappedNode(t, b, plentyOfMemory, job.MemoryLimits{}, func(k *task.Kind) job.Kind { return k }, func(o *job.Options) { o.Asker = old })
+	n := startWrappedNode(t, b, plentyOfMemory, job.MemoryLimits{}, func(k *task.Kind) job.Kind { return k }, func(o *job.Options) {
+		o.Asker = old
+	})
 	n.fillStock()
 	old.Store(true)
 	for _, condition := range []string{"n > 7", "n = 1 OR n > 8"} {
@@ -171,7 +173,8 @@ func TestRebuildSurvivesRestarts(t *testing.T) {
 	end := n.endOf("WIDE")
 
 	for phase, progress := range []string{"computing", "waiting", "reading the old rows", "writing the differences"} {
-		if n = n.restart(exec.RebuildPhase(phase), memoryBytes); phase == 0 {
+		n = n.restart(exec.RebuildPhase(phase), memoryBytes)
+		if phase == 0 {
 			n.run(fmt.Sprintf(create, 1))
 		}
 		n.awaitRebuild("wide", progress)

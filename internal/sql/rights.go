@@ -26,7 +26,8 @@ func (c *caller) enter() (err error) {
 	b := c.engine.broker
 	_, unknown := b.Lookup(func() bool {
 		users := b.Metadata.AccessSnapshot()
-		switch err = c.authorizeAdmin(); {
+		err = c.authorizeAdmin()
+		switch {
 		case err != nil && c.who.Name == "":
 		case err != nil && (!users.IsCurrent(c.who) || !users.MayConnect(c.who.Name, c.tenant)):
 			err = fmt.Errorf("%w: %s has no permissions in vhost '%s'", access.ErrDenied, c.who, route.TenantName(c.tenant))
@@ -49,14 +50,18 @@ func (c *caller) authorizeAdmin() error {
 
 // authorize checks a right on a topic, under all of the topic's names.
 func (c *caller) authorize(a access.Action, topic string) error {
-	return job.Authorize(c.engine.broker, c.who, job.Right{Action: a, Resource: access.Resource{Tenant: c.tenant, Type: access.Topic, Name: topic}})
+	return job.Authorize(c.engine.broker, c.who, job.Right{
+		Action:   a,
+		Resource: access.Resource{Tenant: c.tenant, Type: access.Topic, Name: topic},
+	})
 }
 
 // authorizeCreate also accepts Kafka's right to create any topic, unless a rule denies this one.
 // An administrator has that right only to manage the cluster, so it does not count here.
 func (c *caller) authorizeCreate(topic string) error {
 	b, err := c.engine.broker, c.authorize(access.Create, topic)
-	if err != nil && c.tenant == "" && c.authorizeAdmin() != nil && b.Authorize(c.who, access.Create, access.Resource{Type: access.Cluster}) == nil &&
+	if err != nil && c.tenant == "" && c.authorizeAdmin() != nil &&
+		b.Authorize(c.who, access.Create, access.Resource{Type: access.Cluster}) == nil &&
 		!b.Metadata.Denies(c.who, access.Create, access.Resource{Type: access.Topic, Name: topic}) {
 		return nil
 	}
@@ -97,7 +102,8 @@ func (c *caller) authorizeChange(what, name, owner string, deleted bool) error {
 	case owner == "" || deleted:
 		return fmt.Errorf("%w: only an administrator can change the %s %s", access.ErrDenied, what, syntax.FormatName(name))
 	}
-	return fmt.Errorf("%w: only its owner '%s' or an administrator can change the %s %s", access.ErrDenied, owner, what, syntax.FormatName(name))
+	return fmt.Errorf("%w: only its owner '%s' or an administrator can change the %s %s",
+		access.ErrDenied, owner, what, syntax.FormatName(name))
 }
 
 func (c *caller) authorizeRelationChange(r *storedRelation) error {

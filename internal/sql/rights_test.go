@@ -32,7 +32,8 @@ func TestStatementsNeedRights(t *testing.T) {
 	names, err := reader.Names(t.Context())
 	check(t, err)
 	streams := answer[RelationList](reader, "TERMINATE ALL; FLUSH; SHOW STREAMS EXTENDED").Relations
-	equal(t, []any{len(streams), streams[0].Readers, names.Topics, names.Queries, n.engine.Totals().Persistent}, "[1 [] [orders] [] map[RUNNING:1]]")
+	equal(t, []any{len(streams), streams[0].Readers, names.Topics, names.Queries, n.engine.Totals().Persistent},
+		"[1 [] [orders] [] map[RUNNING:1]]")
 
 	// A reader may declare a stream, but that registers no schema and gives no right on the topic.
 	reader.run("CREATE STREAM mine (n INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO'); ASSERT NOT EXISTS SCHEMA SUBJECT 'orders-value'")
@@ -59,7 +60,12 @@ func TestOnlyOwnersChangeThings(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	ann, bob := n.user("ann", ".*", ".*", ".*"), n.user("bob", ".*", ".*", ".*")
 	id := answer[Command](ann, declareOrders+"CREATE TYPE t AS INT; CREATE STREAM copy AS SELECT * FROM orders").QueryID
-	changes := []string{"PAUSE " + id, "RESUME " + id, "CREATE OR REPLACE STREAM copy AS SELECT * FROM orders WHERE amount > 0", "DROP STREAM copy"}
+	changes := []string{
+		"PAUSE " + id,
+		"RESUME " + id,
+		"CREATE OR REPLACE STREAM copy AS SELECT * FROM orders WHERE amount > 0",
+		"DROP STREAM copy",
+	}
 	for _, text := range append([]string{"DROP TYPE t", "TERMINATE " + id}, changes...) {
 		bob.refuses(text, Denied, "'ann'")
 	}
@@ -91,7 +97,15 @@ func TestWithdrawnRightEndsQueries(t *testing.T) {
 	check(t, err)
 	waiting, resting := ann.query("SELECT * FROM orders EMIT CHANGES"), ann.query("SELECT * FROM orders EMIT CHANGES")
 	next := nextLater(waiting)
-	denial := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "orders", Operation: access.OpAll, Deny: true, Host: access.Any}
+	denial := access.Rule{
+		Principal: "ann",
+		Type:      access.Topic,
+		Matching:  access.Literal,
+		Name:      "orders",
+		Operation: access.OpAll,
+		Deny:      true,
+		Host:      access.Any,
+	}
 	n.await(func(done func(error)) { n.broker.Metadata.PutRules(nil, []access.Rule{denial}, done) })
 	equal(t, next(), "false")
 	n.run(insertOrder("a", 1))

@@ -107,7 +107,8 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 	r.Warnings = append(r.Warnings, s.lossWarnings(writers)...) // as late as possible, for a look-up by key
 	return r.running.retry(func() (err error) {
 		defer r.running.endTurn()
-		if err = r.running.beginTurn(); err == nil { // compiling a large plan takes time and memory
+		err = r.running.beginTurn()
+		if err == nil { // compiling a large plan takes time and memory
 			r.query, err = local.NewQuery(p, options)
 		}
 		return err
@@ -158,7 +159,8 @@ func (r *Rows) freeBatch() { r.batch, r.values, r.arena, r.largestBatch = nil, n
 
 func (r *Rows) progress() (exec.Counters, int64) {
 	counters := r.query.Counters()
-	if counters.Add(&r.skipped); r.merger != nil {
+	counters.Add(&r.skipped)
+	if r.merger != nil {
 		counters[exec.RecordsOut] = r.merger.sent
 	}
 	return counters, r.query.Memory()

@@ -120,7 +120,8 @@ func (s *Session) start(ctx context.Context, info Query, parts int, topics []str
 		}
 	})
 	r.buffer = r.client.Answers.NewReservation()
-	if err = e.clients.add(r); err == nil {
+	err = e.clients.add(r)
+	if err == nil {
 		r.logs, err = s.openLogs(r.ctx, topics, onlyUnsettled)
 	}
 	if err == nil {
@@ -225,7 +226,8 @@ func (r *running) advance() (found bool, err error) {
 	}
 	rows, bytes := r.work.buffered()
 	waited, err := r.logs.catchUp(r.ctx)
-	switch r.status.More = r.status.More || waited; {
+	r.status.More = r.status.More || waited
+	switch {
 	case err != nil:
 		return false, err
 	case r.status.LimitReached:
@@ -260,7 +262,8 @@ func (w *problemWatch) update(counters *exec.Counters, now int64) (wakeAt int64)
 		}
 	}
 	next := w.toldAt + problemInterval.Milliseconds()
-	if w.due = count > w.count && (now >= next || now < w.toldAt); w.due {
+	w.due = count > w.count && (now >= next || now < w.toldAt)
+	if w.due {
 		w.count, w.toldAt = count, now
 	} else if count > w.count {
 		return next
@@ -275,7 +278,8 @@ func (r *running) watch() {
 
 // wait returns when records, topics or rights have changed since watch, the work's time is due, or the query is ended.
 func (r *running) wait() {
-	if r.logs.readLimit = firstReadBytes; r.work.heldBytes() > idleBytes {
+	r.logs.readLimit = firstReadBytes
+	if r.work.heldBytes() > idleBytes {
 		r.work.freeBuffers()
 	}
 	r.buffer.Resize(r.work.heldBytes())
@@ -323,7 +327,8 @@ func (r *running) describe(withStatus bool) *Query {
 	if withStatus {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if q.Status = (&Status{Counters: r.counters, MemoryBytes: r.memory}); r.problem != "" {
+		q.Status = &Status{Counters: r.counters, MemoryBytes: r.memory}
+		if r.problem != "" {
 			q.Status.Errors = []string{r.problem}
 		}
 	}
@@ -377,7 +382,8 @@ func (c *clientQueries) remove(r *running) {
 	defer c.mu.Unlock()
 	if _, listed := c.all[r]; listed {
 		delete(c.all, r)
-		if c.byUser[r.who.Name]--; c.byUser[r.who.Name] == 0 {
+		c.byUser[r.who.Name]--
+		if c.byUser[r.who.Name] == 0 {
 			delete(c.byUser, r.who.Name)
 		}
 	}

@@ -66,19 +66,20 @@ func (s *sampler) full() bool { return s.records <= 0 || s.bytes <= 0 }
 // read visits the records of a range. Each read takes a turn, as the step of a query does.
 func (s *sampler) read(ctx context.Context, partition int, offsets offsetRange) error {
 	turns := s.logs.engine.turns
-	return s.logs.repeatRead(ctx, s.topic, partition, offsets.from, offsets.to, func(from record.Offset) (next record.Offset, more bool, err error) {
-		if err := acquire(ctx, turns); err != nil {
-			return from, false, err
-		}
-		defer func() { <-turns }()
-		next, err = s.logs.readRecords(s.topic, partition, from, func(r *record.Record) bool {
-			if r.Offset >= offsets.to || s.full() {
-				return false
+	return s.logs.repeatRead(ctx, s.topic, partition, offsets.from,
+		offsets.to, func(from record.Offset) (next record.Offset, more bool, err error) {
+			if err := acquire(ctx, turns); err != nil {
+				return from, false, err
 			}
-			s.visit(r)
-			s.records, s.bytes = s.records-1, s.bytes-r.MaxSize()
-			return true
+			defer func() { <-turns }()
+			next, err = s.logs.readRecords(s.topic, partition, from, func(r *record.Record) bool {
+				if r.Offset >= offsets.to || s.full() {
+					return false
+				}
+				s.visit(r)
+				s.records, s.bytes = s.records-1, s.bytes-r.MaxSize()
+				return true
+			})
+			return next, !s.full(), err
 		})
-		return next, !s.full(), err
-	})
 }

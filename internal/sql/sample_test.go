@@ -16,7 +16,8 @@ import (
 func (n *node) wantPartlyRead(rows *Rows, count int64, problem string, want ...string) {
 	n.t.Helper()
 	got := drain(rows)
-	if partly := rows.Counters()[exec.PartlyRead]; !slices.Equal(got, want) || partly != count || !strings.Contains(rows.LastProblem(), problem) {
+	partly := rows.Counters()[exec.PartlyRead]
+	if !slices.Equal(got, want) || partly != count || !strings.Contains(rows.LastProblem(), problem) {
 		n.t.Errorf("got %q, %d partly read, %q, %v\nwant %q, %d, %q", got, partly, rows.LastProblem(), rows.Err(), want, count, problem)
 	}
 }
@@ -72,7 +73,8 @@ func TestRecordsAfterTheSample(t *testing.T) {
 	named := n.query("SELECT later, CAST(more AS INT) FROM t WHERE later = 'x' EMIT CHANGES LIMIT 1")
 	n.refuses("SELECT later * 2 FROM t EMIT CHANGES", Invalid, "unless you CAST it: LATER")
 	n.produce("t", `{"n":2.75,"d":1}`, `{"a":[0.5,2]}`, `{"d":9007199254740993}`, `{"n":3.0}`, `{"n":4,"later":"x","more":5}`)
-	n.wantPartlyRead(all, 4, "a field has no column", "null null null 1.0", "null null [null,2] null", "null null null null", "null 3 null null", "null 4 null null")
+	n.wantPartlyRead(all, 4, "a field has no column", "null null null 1.0",
+		"null null [null,2] null", "null null null null", "null 3 null null", "null 4 null null")
 	n.wantPartlyRead(named, 0, "", `"x" 5`)
 	equal(t, len(named.Warnings), "2")
 }
@@ -100,7 +102,8 @@ func TestUndeclaredTopicWithSchemas(t *testing.T) {
 	write("c")
 	n.wantPartlyRead(live, 1, "a field has no column", "null null null")
 	n.produce("t", "oops")
-	n.wantPartlyRead(n.query("SELECT * FROM 't' WHERE ROWOFFSET = 3"), 1, "does not name a registered schema", `null null null null "b29wcw=="`)
+	n.wantPartlyRead(n.query("SELECT * FROM 't' WHERE ROWOFFSET = 3"), 1,
+		"does not name a registered schema", `null null null null "b29wcw=="`)
 }
 
 func TestRenamedFieldIsOneColumn(t *testing.T) {

@@ -101,7 +101,8 @@ func (s *Session) Statements(script string) iter.Seq2[Statement, error] {
 func (s *Session) Parse(text string) (Statement, error) {
 	var pieces []syntax.Piece
 	for piece := range syntax.Pieces(text) {
-		if pieces = append(pieces, piece); len(pieces) > 1 {
+		pieces = append(pieces, piece)
+		if len(pieces) > 1 {
 			break
 		}
 	}
@@ -122,7 +123,8 @@ func (s *Session) parse(piece syntax.Piece) (statement Statement, err error) {
 		if err := s.reserve(syntax.CountTokens(piece.Text) * tokenBytes); err != nil {
 			return err
 		}
-		if statement.Tree, err = piece.Parse(s.Variables); err == nil {
+		statement.Tree, err = piece.Parse(s.Variables)
+		if err == nil {
 			statement.Text, err = syntax.Substitute(piece.Text, s.Variables)
 		}
 		switch statement.Tree.(type) {
@@ -159,7 +161,8 @@ func (s *Session) attempt(text string, f func() error) error {
 func (s *Session) Execute(ctx context.Context, statement Statement) (*Result, error) {
 	x := &execution{Session: s, statement: statement, result: Result{Text: statement.Text}}
 	err := s.attempt(statement.Text, func() (err error) {
-		if err = context.Cause(ctx); err == nil {
+		err = context.Cause(ctx)
+		if err == nil {
 			x.result.Answer, err = x.execute(ctx)
 		}
 		return err

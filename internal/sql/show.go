@@ -121,7 +121,9 @@ func (x *execution) describe(ctx context.Context, tree *syntax.Describe) (Answer
 	return r, nil
 }
 
-func (c *caller) describeRelations(ctx context.Context, d *definitions, stored []*storedRelation, extended bool) (all []*Relation, _ error) {
+func (c *caller) describeRelations(
+	ctx context.Context, d *definitions, stored []*storedRelation, extended bool,
+) (all []*Relation, _ error) {
 	byName := map[string]*Relation{}
 	for _, r := range stored {
 		described := &Relation{Relation: r.declared, Owner: r.Owner, Log: Topic{Name: r.declared.Topic}, Extended: extended}
@@ -152,7 +154,8 @@ func (c *caller) describeRelations(ctx context.Context, d *definitions, stored [
 func describeFunction(tree *syntax.DescribeFunction) (Answer, error) {
 	var names []string
 	for _, f := range function.All() {
-		if names = append(names, f.Name); f.Name == tree.Name.Text {
+		names = append(names, f.Name)
+		if f.Name == tree.Name.Text {
 			return &Function{f}, nil
 		}
 	}

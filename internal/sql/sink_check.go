@@ -52,7 +52,8 @@ func (c *change) checkSink(ctx context.Context) error {
 	if t == nil || isNew {
 		c.sink = sinkCheck{}
 	}
-	if c.sink.topic = t; t == nil {
+	c.sink.topic = t
+	if t == nil {
 		return nil
 	}
 	if isNew { // the first check may take long, so it must not hold up other statements
@@ -102,7 +103,8 @@ func (c *change) checkOldRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.topic = l.topics[name]; !hasRecords(s.topic) {
+	s.topic = l.topics[name]
+	if !hasRecords(s.topic) {
 		return nil
 	}
 	what := describeTopic(s.topic).Kind + " " + syntax.QuoteString(name)
@@ -149,22 +151,23 @@ func (s *sinkCheck) findForeign(ctx context.Context, l *logs) (found bool, _ err
 		}
 		end := log.HighWatermark()
 		found = log.LastStable() < end // only another producer can have an open transaction
-		err = l.repeatRead(ctx, t.Name, number, max(s.next[number], log.LogStartOffset()), end, func(from record.Offset) (record.Offset, bool, error) {
-			next, err := l.Read(t.Name, number, from, batchBytes, func(batch []byte) bool {
-				h, err := record.ParseHeader(batch)
-				found = found || err != nil || h.Count > 0 && !job.IsDerived(&h)
-				return !found
+		err = l.repeatRead(ctx, t.Name, number, max(s.next[number], log.LogStartOffset()),
+			end, func(from record.Offset) (record.Offset, bool, error) {
+				next, err := l.Read(t.Name, number, from, batchBytes, func(batch []byte) bool {
+					h, err := record.ParseHeader(batch)
+					found = found || err != nil || h.Count > 0 && !job.IsDerived(&h)
+					return !found
+				})
+				if next > from {
+					stalled.Reset(sinkStallTimeout)
+				}
+				if now := opts.Clock.Mono(); now-reported >= sinkReportInterval {
+					reported = now
+					opts.Logger.Info("CREATE TABLE is checking the records of an existing topic", "topic", t.Name,
+						"partition", number, "partitions", len(t.Partitions), "offset", from, "end", end, "elapsed", (now - began).Round(time.Second))
+				}
+				return next, !found, err
 			})
-			if next > from {
-				stalled.Reset(sinkStallTimeout)
-			}
-			if now := opts.Clock.Mono(); now-reported >= sinkReportInterval {
-				reported = now
-				opts.Logger.Info("CREATE TABLE is checking the records of an existing topic", "topic", t.Name,
-					"partition", number, "partitions", len(t.Partitions), "offset", from, "end", end, "elapsed", (now - began).Round(time.Second))
-			}
-			return next, !found, err
-		})
 		if found || err != nil {
 			return found, err
 		}

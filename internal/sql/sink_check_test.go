@@ -91,7 +91,8 @@ func (n *node) interrupted(d time.Duration, interrupt func(*client)) *client {
 
 func TestWhatHappensWhileATablesTopicIsChecked(t *testing.T) {
 	n := startWithOldSums(t)
-	n.interrupted(sinkStallTimeout, func(other *client) { other.run("CREATE TYPE meanwhile AS INT") }).run(createSums + "; FLUSH; DROP TABLE sums")
+	n.interrupted(sinkStallTimeout, func(other *client) { other.run("CREATE TYPE meanwhile AS INT") }).run(createSums +
+		"; FLUSH; DROP TABLE sums")
 
 	ctx, disconnect := context.WithCancel(t.Context())
 	_, err := n.interrupted(sinkStallTimeout, func(*client) { disconnect() }).Run(ctx, createSums)

@@ -167,7 +167,12 @@ func TestSinksThatLoseResultsCauseAWarning(t *testing.T) {
 		{"STREAM", "COPIED", "delete", "SELECT * FROM clicks", " --config retention.ms=-1"},
 	} {
 		n.await(func(done func(error)) {
-			topic := metadata.NewTopic{Name: c.name, Partitions: 1, Replication: -1, Config: []metadata.Config{{Name: "cleanup.policy", Value: c.policy}}}
+			topic := metadata.NewTopic{
+				Name:        c.name,
+				Partitions:  1,
+				Replication: -1,
+				Config:      []metadata.Config{{Name: "cleanup.policy", Value: c.policy}},
+			}
 			n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{topic}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 		})
 		n.warns(n.run(fmt.Sprintf("CREATE %s %s AS %s", c.kind, c.name, c.query)).Warnings, "polylog topic alter "+c.name+c.fix)

@@ -17,7 +17,8 @@ func SinkTopics(now *metadata.JobsAndRelations, tenant string) map[string]plugin
 			continue
 		}
 		t := byTopic[r.Topic]
-		if t.Table = t.Table || r.Table; r.Derived {
+		t.Table = t.Table || r.Table
+		if r.Derived {
 			t.Derived, t.Exact = true, r.Table && captured[r.Name]
 			if r.KeyFormat.Window != "" {
 				t.Window = plugin.KeyWindow{Cut: r.KeyFormat.CutWindow, Column: r.Columns[0].Name}

@@ -47,7 +47,11 @@ func TestChainOfQueries(t *testing.T) {
 	n.refuses("DROP STREAM large", Invalid, "CTAS_TOTALS_2")
 	n.refuses("INSERT INTO orders SELECT * FROM large", Invalid, "circle")
 	n.run("DROP TABLE totals DELETE TOPIC; DROP STREAM large")
-	equal(t, []any{n.topic("TOTALS") == nil, n.topic("LARGE") == nil, len(answer[QueryList](n.client, "SHOW QUERIES").Queries)}, "[true false 0]")
+	equal(t, []any{
+		n.topic("TOTALS") == nil,
+		n.topic("LARGE") == nil,
+		len(answer[QueryList](n.client, "SHOW QUERIES").Queries),
+	}, "[true false 0]")
 }
 
 func TestABadTopicNameIsBlamedOnItsSetting(t *testing.T) {
@@ -60,7 +64,8 @@ func TestABadTopicNameIsBlamedOnItsSetting(t *testing.T) {
 
 func TestStartOffsetsAreFixedByCreate(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
-	n.run(declareOrders + insertOrder("old", 1) + "UNSET 'ksql.streams.auto.offset.reset'; CREATE STREAM copy AS SELECT * FROM orders;" + insertOrder("new", 2))
+	n.run(declareOrders + insertOrder("old", 1) +
+		"UNSET 'ksql.streams.auto.offset.reset'; CREATE STREAM copy AS SELECT * FROM orders;" + insertOrder("new", 2))
 	check(t, n.growTopic("orders", 8))
 	for i := range 20 {
 		n.run(insertOrder(fmt.Sprint(i), 100))
@@ -121,7 +126,8 @@ func TestConcurrentStatements(t *testing.T) {
 func TestSinkKeepsItsPartitions(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run(declareOrders + "CREATE STREAM copy AS SELECT * FROM orders; CREATE TABLE counts AS SELECT id, COUNT(*) FROM orders GROUP BY id")
-	if err := n.growTopic("COUNTS", 4); !errors.Is(err, broker.ErrInvalidPartitions) || !strings.Contains(err.Error(), "DROP TABLE COUNTS first") {
+	if err := n.growTopic("COUNTS", 4); !errors.Is(err, broker.ErrInvalidPartitions) ||
+		!strings.Contains(err.Error(), "DROP TABLE COUNTS first") {
 		t.Errorf("adding partitions to a table's topic: %v", err)
 	}
 	check(t, n.growTopic("COPY", 4))

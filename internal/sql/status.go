@@ -56,7 +56,8 @@ func (q *storedQuery) describe() *Query {
 	d.Properties = q.spec.Properties
 	d.Owner = q.Owner.Name
 	d.Created = time.UnixMilli(int64(q.Created))
-	if d.State, d.Failure = stateOf(q.Job), q.Failure; q.err != nil {
+	d.State, d.Failure = stateOf(q.Job), q.Failure
+	if q.err != nil {
 		d.Failure = q.err.Error()
 	}
 	return &d

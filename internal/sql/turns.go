@@ -90,7 +90,8 @@ func (r *running) endTurn() {
 		return
 	}
 	r.hasTurn = false
-	if <-r.engine.turns; r.status.More {
+	<-r.engine.turns
+	if r.status.More {
 		runtime.Gosched() // the shards' loops may be waiting for this core
 	}
 }

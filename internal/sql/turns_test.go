@@ -85,7 +85,8 @@ func stallQueries(t *testing.T, recordBytes int, text string) {
 	}
 	close(resume)
 	all.Wait()
-	if usage = n.answers(); finished.Load()+usage.Disconnects < clients || usage.Reserved != 0 {
+	usage = n.answers()
+	if finished.Load()+usage.Disconnects < clients || usage.Reserved != 0 {
 		t.Errorf("%d queries have finished: %+v", finished.Load(), usage)
 	}
 }
@@ -230,7 +231,8 @@ func TestReservationCoversTreeAndPlan(t *testing.T) {
 		rows, err := n.Query(t.Context(), statement)
 		check(t, err)
 		grown := liveHeap() - before
-		if t.Logf("%d bytes used, %d reserved", grown, reserved); grown > reserved || memory.bytes != 0 || n.engine.Totals().MemoryBytes < reserved {
+		t.Logf("%d bytes used, %d reserved", grown, reserved)
+		if grown > reserved || memory.bytes != 0 || n.engine.Totals().MemoryBytes < reserved {
 			t.Errorf("%.50s: %d bytes stay reserved, and %d are taken from sql.memory", text, memory.bytes, n.engine.Totals().MemoryBytes)
 		}
 		runtime.KeepAlive(statement)
@@ -254,7 +256,8 @@ func TestReservationCoversStars(t *testing.T) {
 		memory.peak = 0
 		rows := n.query(text)
 		grown, pinned := liveHeap()-before, n.engine.Totals().MemoryBytes
-		if t.Logf("%d bytes used, %d reserved, %d pinned", grown, memory.peak, pinned); grown > min(int64(memory.peak), pinned) {
+		t.Logf("%d bytes used, %d reserved, %d pinned", grown, memory.peak, pinned)
+		if grown > min(int64(memory.peak), pinned) {
 			t.Errorf("%.50s uses more than is reserved", text)
 		}
 		rows.Close()

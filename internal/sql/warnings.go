@@ -166,7 +166,9 @@ func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []strin
 			warnings = append(warnings, q.ID+": "+q.Warning+".")
 		}
 		if q.Plan != nil {
-			warnings = append(warnings, c.sinkWarnings(q.Plan, func(int64) bool { return q.Status != nil && q.Status.Counters[exec.Expired] > 0 })...)
+			warnings = append(warnings, c.sinkWarnings(q.Plan, func(int64) bool {
+				return q.Status != nil && q.Status.Counters[exec.Expired] > 0
+			})...)
 		}
 	}
 	return slices.Compact(warnings)
@@ -176,7 +178,8 @@ func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []strin
 func (c *change) restartWarnings() []string {
 	p := c.planned
 	old := c.known.declared(p.Plan.Sink.Relation)
-	if p.Relation == nil || old == nil || !old.Derived || !slices.ContainsFunc(p.Plan.Sources(), func(s *plan.Source) bool { return !s.Earliest }) {
+	if p.Relation == nil || old == nil || !old.Derived ||
+		!slices.ContainsFunc(p.Plan.Sources(), func(s *plan.Source) bool { return !s.Earliest }) {
 		return nil
 	}
 	return []string{fmt.Sprintf("The previous query of %s was terminated, and the new one starts at the end of its streams. It skips any records "+
@@ -203,7 +206,8 @@ func (c *change) warnings(ctx context.Context) []string {
 		warnings = slices.Concat(warnings, c.captureWarnings(ctx, r.Topic))
 	}
 	if !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
-		return slices.Concat(warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic), c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))
+		return slices.Concat(warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic),
+			c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))
 	}
 	return warnings
 }

@@ -72,8 +72,11 @@ func (d *definitions) holdOf(q *storedQuery, status *job.Status, sees func(*stor
 	if names == nil || newest <= expected {
 		return nil
 	}
-	return &Hold{watermark, "its results wait for " + strings.Join(slices.Compact(names), " or ") + ", whose time stands still while it is paused " +
-		"or gets no rows: RESUME that query, create it WITH (IDLE_TIMEOUT='10 SECONDS'), or give it a stream of its own"}
+	return &Hold{
+		watermark,
+		"its results wait for " + strings.Join(slices.Compact(names), " or ") + ", whose time stands still while it is paused " +
+			"or gets no rows: RESUME that query, create it WITH (IDLE_TIMEOUT='10 SECONDS'), or give it a stream of its own",
+	}
 }
 
 // lagWarnings returns a warning for each running query above a query over history that is far behind its input. It

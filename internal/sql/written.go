@@ -61,7 +61,8 @@ func (c *caller) markWritten(d *definitions, change *relation.Change, sink strin
 	id := c.writtenID(d, sink, sink)
 	for _, r := range d.relations {
 		if id == 0 || r.declared == nil || r.declared.Topic != sink || r.declared.Derived || r.declared.Written == id || r.builtIn() ||
-			slices.Contains(change.Drop, r.Key()) || slices.ContainsFunc(change.Put, func(put relation.Relation) bool { return put.Key() == r.Key() }) {
+			slices.Contains(change.Drop, r.Key()) ||
+			slices.ContainsFunc(change.Put, func(put relation.Relation) bool { return put.Key() == r.Key() }) {
 			continue
 		}
 		put, declared := *r.Relation, *r.declared

@@ -28,7 +28,8 @@ func TestSetAsideIsResumed(t *testing.T) {
 		}
 		operations := 0
 		l.o.FS = errorfs.Wrap(fs, errorfs.InjectorFunc(func(errorfs.Op) error {
-			if operations++; operations > failAt {
+			operations++
+			if operations > failAt {
 				return errorfs.ErrInjected
 			}
 			return nil

@@ -45,7 +45,8 @@ func newRest(t testing.TB) *rest {
 		Rewriting: Rewriting{MinFiles: 2, MaxFiles: 2, OwnFile: 20_000},
 	}}
 	r.open()
-	if err := r.x.s.Bootstrap(Meta{Cluster: uuid.UUID{1}, Node: 1}, []GroupCut{{Pages: []Page{{[]byte("state"), restEntry{}.page(0)}}}}); err != nil {
+	err := r.x.s.Bootstrap(Meta{Cluster: uuid.UUID{1}, Node: 1}, []GroupCut{{Pages: []Page{{[]byte("state"), restEntry{}.page(0)}}}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -275,7 +276,9 @@ func (r *rest) refusal(before, after *crashfs.FS, err error, path string) (strin
 	}
 	// For a truncated log, the error names either the file where the log ends or a file that
 	// refers to the missing part.
-	if !strings.HasPrefix(path, where) && !strings.HasPrefix(where, path) && !strings.HasPrefix(where, "data/wal") && !strings.HasPrefix(where, "data/segment") || hint == "" {
+	if !strings.HasPrefix(path, where) && !strings.HasPrefix(where, path) &&
+		!strings.HasPrefix(where, "data/wal") && !strings.HasPrefix(where, "data/segment") ||
+		hint == "" {
 		return "", fmt.Errorf("refused for %q, with the hint %q: %w", where, hint, err)
 	}
 	for _, f := range files(before, "data") {
@@ -320,7 +323,8 @@ func (r *rest) readAll(s *Store, path string) (string, error) {
 			if err == nil {
 				err = sameRecords(&res, e.data, run.Base)
 			}
-			if res.Release(); err != nil && outcome != vRead {
+			res.Release()
+			if err != nil && outcome != vRead {
 				return "", fmt.Errorf("partition %d offset %d: %w", run.Partition, run.Base, err)
 			}
 		}
@@ -445,7 +449,8 @@ func TestDamageAtRest(t *testing.T) {
 		todo := r.folders()
 		tried := map[string]int{}
 		for _, path := range files(master, "data") {
-			if tried[kinds[path]]++; tried[kinds[path]] <= 2 {
+			tried[kinds[path]]++
+			if tried[kinds[path]] <= 2 {
 				todo[path] = r.harms(master, path)
 			}
 		}

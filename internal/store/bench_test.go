@@ -161,7 +161,8 @@ func readBench(b *testing.B, x *simple, end record.Offset) {
 		}
 		bytes += int64(r.Size)
 		buffers += int64(len(r.Buffers))
-		if from = r.Next; r.Size < 512<<10 {
+		from = r.Next
+		if r.Size < 512<<10 {
 			from = 0
 		}
 		r.Release()

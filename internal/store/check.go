@@ -31,10 +31,12 @@ func Check(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = fs.Stat(fs.PathJoin(dir, formatName)); err == nil {
+	_, err = fs.Stat(fs.PathJoin(dir, formatName))
+	if err == nil {
 		_, err = checkFormat(&Options{FS: fs, Dir: dir})
 	}
-	if err = errors.Join(err, lock.Close()); err != nil && !oserror.IsNotExist(err) {
+	err = errors.Join(err, lock.Close())
+	if err != nil && !oserror.IsNotExist(err) {
 		return dirError(dir, err)
 	}
 	return nil

@@ -190,7 +190,9 @@ func (s *Store) writeIndexes(c *cut) error {
 		if f.level > 0 || f.isFinal() {
 			continue
 		}
-		i, sealed := slices.BinarySearchFunc(c.sealed, wal.FileNum(f.num), func(w wal.FileInfo, n wal.FileNum) int { return cmp.Compare(w.Num, n) })
+		i, sealed := slices.BinarySearchFunc(c.sealed, wal.FileNum(f.num), func(w wal.FileInfo, n wal.FileNum) int {
+			return cmp.Compare(w.Num, n)
+		})
 		final := sealed && c.applied(&c.sealed[i])
 		// Clear the flag first: runs added from now on set it again.
 		dirty := f.dirty.Swap(false)

@@ -114,7 +114,8 @@ func (c *cleaning) read(budget int) error {
 		// The key map is full: end the round before this batch. The keys already added remain
 		// valid. A batch that does not fit even into an empty map is skipped; see
 		// cleaning.wide.
-		if c.upto = h.BaseOffset; !c.some {
+		c.upto = h.BaseOffset
+		if !c.some {
 			c.upto = h.LastOffset() + 1
 		}
 		c.at = c.upto
@@ -236,7 +237,8 @@ func (c *cleaning) newJob() *job {
 		return nil
 	}
 	j := &job{s: c.s, clean: c, all: []chainKey{{c.p, 0}}, own: true, dry: true}
-	if j.chunk(); len(j.spans) == 0 {
+	j.chunk()
+	if len(j.spans) == 0 {
 		return nil
 	}
 	return j

@@ -225,7 +225,12 @@ func TestGapsOfAFile(t *testing.T) {
 	f, g, h := &file{}, &file{num: 1}, &file{num: 2}
 	p := &partition{id: 1}
 	c := p.makeChain(0)
-	c.spans = []span{{file: f, first: 0, last: 9}, {file: g, first: 10, last: 19}, {file: f, first: 20, last: 29}, {file: f, first: 30, last: 39}}
+	c.spans = []span{
+		{file: f, first: 0, last: 9},
+		{file: g, first: 10, last: 19},
+		{file: f, first: 20, last: 29},
+		{file: f, first: 30, last: 39},
+	}
 	got := p.exchange(0, 20, 30, []span{{file: h, first: 22, last: 22}})
 	if want := []gap{{f, 10, 30}}; !slices.Equal(got, want) {
 		t.Fatalf("gaps %v, want %v", got, want)
@@ -260,7 +265,8 @@ func TestCompactionGoesOnWithinASpan(t *testing.T) {
 	if j == nil || j.lo != 0 || j.hi != 4 {
 		t.Fatalf("job %+v", j)
 	}
-	if c.next = 4; c.newJob() != nil {
+	c.next = 4
+	if c.newJob() != nil {
 		t.Error("a job where nothing is to be done")
 	}
 }

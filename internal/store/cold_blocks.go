@@ -37,7 +37,8 @@ func unref(blocks ...*coldBlock) {
 		if b == nil {
 			continue
 		}
-		if b.refs--; b.refs == 0 {
+		b.refs--
+		if b.refs == 0 {
 			bucket.Recycle(b.encoded)
 		}
 	}

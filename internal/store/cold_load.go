@@ -75,7 +75,8 @@ func (c *Cold) need(o *Object, t *objectTable, block int) *load {
 	if l == nil {
 		l = c.queue(o, t, block, block+1)
 	}
-	if l.needed = true; removeLoad(&c.speculative, l) {
+	l.needed = true
+	if removeLoad(&c.speculative, l) {
 		c.needed, l.scheduled = append(c.needed, l), false // its worker may have left it for later
 	}
 	return l
@@ -225,7 +226,8 @@ func (l *load) fetchBlocks(ctx context.Context) (bytes int, err error) {
 	for i := range infos {
 		// Each block gets a buffer of its own, because the blocks are evicted one by one.
 		encoded := append(bucket.Buffer(int(infos[i].size)), data[infos[i].pos-start:][:infos[i].size]...)
-		if l.blocks[i], err = newColdBlock(&l.object, l.table, l.first+i, encoded); err == nil {
+		l.blocks[i], err = newColdBlock(&l.object, l.table, l.first+i, encoded)
+		if err == nil {
 			c.cache(l.blocks[i], l)
 		} else if len(infos) == 1 {
 			return 0, err

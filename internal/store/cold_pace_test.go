@@ -32,7 +32,8 @@ func (x *tieredPair) replay(produce func()) (waited time.Duration) {
 	r, end := Result{NoWait: true}, x.s.LocalStart(tieredPartition)
 	for next := record.Offset(0); next < end; r.Release() {
 		err, loads := x.log().Read(&r, next, end, 256<<10, true), x.cold.Status().Loads
-		switch x.runTasks(); {
+		x.runTasks()
+		switch {
 		case err == nil:
 			next = r.Next
 		case !errors.Is(err, ErrCold):
@@ -136,7 +137,8 @@ func TestBlockIsReusedOnlyAfterItsLastReader(t *testing.T) {
 		}
 		want := bytes.Clone(b.encoded)
 		x.replay(func() {})
-		if x.evictBlocks(); b.refs != 1 || !bytes.Equal(b.encoded, want) {
+		x.evictBlocks()
+		if b.refs != 1 || !bytes.Equal(b.encoded, want) {
 			t.Errorf("a block from the %s has changed, or has %d references for one reader", source, b.refs)
 		}
 		x.cold.release(b, true)

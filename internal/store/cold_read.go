@@ -99,13 +99,18 @@ func (t *Tiered) Read(dst *Result, from, limit record.Offset, maxBytes int, minO
 		return ErrOnDisk
 	}
 	dst.More, dst.Oversize, dst.Damaged = false, 0, DamagedBatch{}
-	r := coldRead{Tiered: t, walker: walker{dst: dst, from: from, limit: limit, left: maxBytes, minOne: minOne, next: from}, filter: math.MaxUint64}
+	r := coldRead{
+		Tiered: t,
+		walker: walker{dst: dst, from: from, limit: limit, left: maxBytes, minOne: minOne, next: from},
+		filter: math.MaxUint64,
+	}
 	if dst.OnePriority {
 		r.filter = priorityBit(dst.Priority)
 	}
 	err := t.each(from, limit, r.readObject)
 	if local := max(r.next, t.LocalStart); err == nil && r.wantsMore() && local < limit {
-		if err = t.Local.Read(dst, t.Partition, local, limit, r.left, r.minOne); err == nil && dst.Next > local {
+		err = t.Local.Read(dst, t.Partition, local, limit, r.left, r.minOne)
+		if err == nil && dst.Next > local {
 			r.next = dst.Next
 		}
 	}
@@ -156,7 +161,8 @@ func (r *coldRead) readObject(n int, _ Object) (more bool, err error) {
 func (r *coldRead) following(n int, o *Object) []Object {
 	objects := []Object{*o}
 	for bytes := 0; bytes < maxReaderAhead && len(objects) <= maxAheadObjects; bytes += int(r.Objects.At(n).Size) {
-		if n++; n == r.Objects.Len() || r.Objects.At(n).First >= r.LocalStart {
+		n++
+		if n == r.Objects.Len() || r.Objects.At(n).First >= r.LocalStart {
 			break
 		}
 		objects = append(objects, r.object(n))
@@ -230,7 +236,8 @@ func (t *Tiered) FindMarkers(from, limit record.Offset) (offsets []record.Offset
 		offsets = append(offsets, o.markers[first:end]...)
 		return true, nil
 	})
-	if from = max(from, t.LocalStart); err != nil || from >= limit {
+	from = max(from, t.LocalStart)
+	if err != nil || from >= limit {
 		return offsets, err
 	}
 	local, err := t.Local.FindMarkers(t.Partition, from, limit)
@@ -258,7 +265,8 @@ func (t *Tiered) FindTime(from, limit record.Offset, ts int64) (f Found, ok bool
 		}
 		return !ok, err
 	})
-	if from = max(from, t.LocalStart); ok || err != nil || from >= limit {
+	from = max(from, t.LocalStart)
+	if ok || err != nil || from >= limit {
 		return f, ok, err
 	}
 	return t.Local.FindTime(t.Partition, from, limit, ts)

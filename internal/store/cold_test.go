@@ -76,7 +76,8 @@ func (x *tieredPair) fill(runs, valueBytes, priorities int) {
 	for range runs {
 		x.last++
 		r := Run{Base: x.end, Epoch: record.Epoch(x.last / 10), LogTime: record.LogTime(x.last), Priority: uint8(x.rng.IntN(priorities))}
-		if r.FirstID.Time = 2 * r.LogTime; x.rng.IntN(8) == 0 {
+		r.FirstID.Time = 2 * r.LogTime
+		if x.rng.IntN(8) == 0 {
 			r.Flags = Control
 		}
 		var data []byte
@@ -109,7 +110,8 @@ func (x *tieredPair) tier(limit record.Offset, objectBytes int) {
 			return
 		}
 		o.Key = fmt.Sprint("object", len(x.objects))
-		if err = errors.Join(err, x.bucket.Put(x.tb.Context(), o.Key, data)); err != nil || o.First != from {
+		err = errors.Join(err, x.bucket.Put(x.tb.Context(), o.Key, data))
+		if err != nil || o.First != from {
 			x.tb.Fatalf("exporting from %d: %+v, %v", from, o, err)
 		}
 		x.objects, from = append(x.objects, o), o.Last+1
@@ -124,7 +126,8 @@ func (x *tieredPair) log() *Tiered {
 func describeResult(r *Result) (lines []string) {
 	r.Batches(func(run *Run, batch []byte) bool {
 		h, err := record.ParseHeader(batch)
-		lines = append(lines, fmt.Sprint(h.BaseOffset, h.Epoch, crc32.ChecksumIEEE(batch), run.IDOf(h.BaseOffset), run.LogTime, run.Priority, run.Flags&Control, err))
+		lines = append(lines, fmt.Sprint(h.BaseOffset, h.Epoch, crc32.ChecksumIEEE(batch),
+			run.IDOf(h.BaseOffset), run.LogTime, run.Priority, run.Flags&Control, err))
 		return true
 	})
 	return append(lines, fmt.Sprint("size ", r.Size, " next ", r.Next, " oversize ", r.Oversize))
@@ -135,7 +138,8 @@ func describeResult(r *Result) (lines []string) {
 func (x *tieredPair) readAll(noWait bool) (next record.Offset, err error) {
 	r := Result{NoWait: noWait}
 	for next < x.end && (err == nil || errors.Is(err, ErrCold)) {
-		if err = x.log().Read(&r, next, x.end, 256<<10, true); err == nil {
+		err = x.log().Read(&r, next, x.end, 256<<10, true)
+		if err == nil {
 			r.Batches(func(_ *Run, batch []byte) bool {
 				h, invalid := record.Validate(batch, record.Checks{})
 				if invalid != nil || h.BaseOffset != next {
@@ -162,7 +166,8 @@ func TestTieredReadsEqualLocalReads(t *testing.T) {
 			limit, maxBytes, minOne := from+1+record.Offset(x.rng.Int64N(int64(x.end-from))), x.rng.IntN(1<<x.rng.IntN(21)), x.rng.IntN(4) > 0
 			want := Result{OnePriority: x.rng.IntN(2) == 0, Priority: uint8(x.rng.IntN(4)), MaxBatch: x.rng.IntN(2) * 15_000}
 			got := want
-			if err := errors.Join(x.s.Read(&want, localPartition, from, limit, maxBytes, minOne), x.log().Read(&got, from, limit, maxBytes, minOne)); err != nil {
+			err := errors.Join(x.s.Read(&want, localPartition, from, limit, maxBytes, minOne), x.log().Read(&got, from, limit, maxBytes, minOne))
+			if err != nil {
 				t.Fatal(err)
 			}
 			if g, w := describeResult(&got), describeResult(&want); !slices.Equal(g, w) {
@@ -350,7 +355,8 @@ func TestCacheOnDiskIsUsedAndVerified(t *testing.T) {
 	x.fill(10, 8, 1)
 	x.tier(x.end, 1<<20)
 	for i, wantGets := range []int{2, 2, 3} {
-		if x.cold.blocks.Shrink(0); i == 2 {
+		x.cold.blocks.Shrink(0)
+		if i == 2 {
 			writeFile(t, x.cacheFS, "cache/1.block", string(make([]byte, x.cold.Status().CachedBytes)))
 		}
 		if next, err := x.readAll(false); next != x.end || err != nil || x.bucket.Calls(buckettest.Get) != wantGets {
@@ -368,7 +374,8 @@ func TestIdleBlocksLeaveMemory(t *testing.T) {
 			t.Fatalf("stopped at %d: %v", next, err)
 		}
 		x.clock.Advance(idle)
-		if x.cold.EvictIdle(); (x.cold.blocks.Size() == 0) != (idle == coldIdleTimeout) {
+		x.cold.EvictIdle()
+		if (x.cold.blocks.Size() == 0) != (idle == coldIdleTimeout) {
 			t.Errorf("%d bytes are in memory after %s without a read", x.cold.blocks.Size(), idle)
 		}
 	}

@@ -249,7 +249,8 @@ func (w *keyed) op(e *keyedEntry, id record.PartitionID, now record.LogTime) {
 		}
 		op.below = o
 	}
-	if op.end = len(e.data); op.end > op.pos || op.logStart > 0 || op.below > 0 {
+	op.end = len(e.data)
+	if op.end > op.pos || op.logStart > 0 || op.below > 0 {
 		e.ops = append(e.ops, op)
 	}
 }
@@ -353,9 +354,14 @@ func (w *keyed) tell(i record.Index, id record.PartitionID, p *keyedPart) {
 		return
 	}
 	aborted := slices.Clip(p.aborted)
-	w.s.SetCompaction(0, i, id, &Compaction{Below: p.below, At: p.at, DeleteRetention: keyedRetention, Aborted: func(producer int64, o record.Offset) bool {
-		return slices.ContainsFunc(aborted, func(t keyedTxn) bool { return t.producer == producer && t.first <= o && o < t.last })
-	}})
+	w.s.SetCompaction(0, i, id, &Compaction{
+		Below:           p.below,
+		At:              p.at,
+		DeleteRetention: keyedRetention,
+		Aborted: func(producer int64, o record.Offset) bool {
+			return slices.ContainsFunc(aborted, func(t keyedTxn) bool { return t.producer == producer && t.first <= o && o < t.last })
+		},
+	})
 }
 
 func (w *keyed) apply(n int) {
@@ -556,7 +562,8 @@ func (p *keyedPart) compare(tb testing.TB, id record.PartitionID, got map[record
 			free = r.Value == nil && old
 		}
 		if !there && !removed && !free {
-			tb.Fatalf("partition %d, compacted below %d at %d, lacks %q (control %v, aborted %v, allowed at %d)", id, p.below, now, r.shown, r.control, r.aborted, r.allowed)
+			tb.Fatalf("partition %d, compacted below %d at %d, lacks %q (control %v, aborted %v, allowed at %d)",
+				id, p.below, now, r.shown, r.control, r.aborted, r.allowed)
 		}
 		if there && removed && exact {
 			tb.Fatalf("partition %d, compacted below %d, still has %q", id, p.below, r.shown)
@@ -676,7 +683,9 @@ func TestCompactionSurvivesACrashAtEverySyncPoint(t *testing.T) {
 			case 2:
 				fs = w.fs.Kill()
 			}
-			points = append(points, point{fs, slices.Clone(w.entries), w.acked, w.applied, fmt.Sprintf("seed %d, sync %d, kind %d of %s", seed, len(points), op.Kind, op.Path)})
+			points = append(points, point{
+				fs, slices.Clone(w.entries), w.acked, w.applied, fmt.Sprintf("seed %d, sync %d, kind %d of %s", seed, len(points), op.Kind, op.Path),
+			})
 			return nil
 		})
 		if err := w.s.Close(); err != nil {
@@ -692,7 +701,16 @@ func TestCompactionSurvivesACrashAtEverySyncPoint(t *testing.T) {
 		}
 		for i := range points {
 			p := &points[i]
-			after := &keyed{tb: failing{t, p.what}, fs: p.fs, o: w.o, clock: w.clock, rng: rng, entries: p.entries, acked: p.acked, applied: p.applied}
+			after := &keyed{
+				tb:      failing{t, p.what},
+				fs:      p.fs,
+				o:       w.o,
+				clock:   w.clock,
+				rng:     rng,
+				entries: p.entries,
+				acked:   p.acked,
+				applied: p.applied,
+			}
 			after.o.Salt = rand.NewChaCha8([32]byte{9})
 			after.open()
 			after.recovered()

@@ -19,7 +19,12 @@ import (
 // changes, checkpoints, rewrites and file reuse.
 func TestReadersBesideEverythingElse(t *testing.T) {
 	const partitions = 3
-	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 32 << 10, TailBytes: 40 << 10, Rewriting: Rewriting{MinFiles: 2, MaxFiles: 3, OwnFile: 8 << 10}})
+	x := openSimple(t, Options{
+		FS:          vfs.NewMem(),
+		WALFileSize: 32 << 10,
+		TailBytes:   40 << 10,
+		Rewriting:   Rewriting{MinFiles: 2, MaxFiles: 3, OwnFile: 8 << 10},
+	})
 	defer x.s.Close()
 	var ends, logStarts [partitions + 1]atomic.Int64
 	var stop atomic.Bool

@@ -139,7 +139,8 @@ func TestAnErrorOfAnyWriteLosesNothingAcknowledged(t *testing.T) {
 			if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || op.Kind == errorfs.OpRemove || pebbleWouldPanic(op.Path) {
 				return nil
 			}
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				return errorfs.ErrInjected
 			}
 			return nil
@@ -153,7 +154,8 @@ func TestAnErrorOfAnyWriteLosesNothingAcknowledged(t *testing.T) {
 				deaths++
 				break
 			}
-			if w.steadyStep(); left <= 0 {
+			w.steadyStep()
+			if left <= 0 {
 				refusals++
 			}
 		}
@@ -197,7 +199,11 @@ func TestADeadStoreAcknowledgesNothing(t *testing.T) {
 	fail.Store(true)
 	for i := range 3 {
 		var got error
-		w.s.Append([]Append{{Group: 0, Sync: true, Entries: []Entry{{Index: record.Index(i + 1), Term: 1, Data: []byte("x")}}}}, func(err error) { got = err })
+		w.s.Append([]Append{{
+			Group:   0,
+			Sync:    true,
+			Entries: []Entry{{Index: record.Index(i + 1), Term: 1, Data: []byte("x")}},
+		}}, func(err error) { got = err })
 		for w.s.Flush() {
 		}
 		if !errors.Is(got, ErrDead) {

@@ -134,7 +134,8 @@ func (s *Store) fileAt(path string) (id checkpoint.FileID, ok bool) {
 	if err != nil {
 		return id, false
 	}
-	if id.Num = num; strings.HasPrefix(kind, "seg") {
+	id.Num = num
+	if strings.HasPrefix(kind, "seg") {
 		id.Level = 1
 	}
 	return id, true
@@ -218,7 +219,8 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 			continue // the disk is full or has failed, which is reported elsewhere
 		}
 		f := s.files.get(d.id)
-		checkpointDue = checkpointDue || s.replays(d.id) || f == nil || f.spans.Load() == 0 || slices.ContainsFunc(s.stillThere(d.Ranges), s.awaitsDrop)
+		checkpointDue = checkpointDue || s.replays(d.id) || f == nil ||
+			f.spans.Load() == 0 || slices.ContainsFunc(s.stillThere(d.Ranges), s.awaitsDrop)
 	}
 	return checkpointDue
 }

@@ -129,7 +129,8 @@ func (s *Store) moveAway(c *cut, parts map[record.PartitionID]*partition) (map[*
 func (s *Store) indexedRanges(f *file, parts map[record.PartitionID]*partition) (all []checkpoint.Moved, _ error) {
 	_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
 	if err != nil {
-		if err = s.indexError(f, f.index, err); !errors.Is(err, ErrDamaged) {
+		err = s.indexError(f, f.index, err)
+		if !errors.Is(err, ErrDamaged) {
 			return nil, err
 		}
 		for _, id := range slices.Sorted(maps.Keys(parts)) {

@@ -162,9 +162,11 @@ func TestDropGroupAndCrash(t *testing.T) {
 		x := openSimple(t, Options{FS: crashed, WALFileSize: 64 << 10})
 		x.next = map[record.PartitionID]record.Offset{2: 75, 3: 75}
 		_, _, conf, _ := x.s.Applied(movingGroup)
-		if seen[string(conf)]++; string(conf) == "old" {
+		seen[string(conf)]++
+		if string(conf) == "old" {
 			l := x.s.Log(movingGroup)
-			if len(x.read(2, 55)) != 20 || len(x.read(3, 0)) != 75 || countPages(t, x.s) != 1 || l.HardState() != (HardState{4, 3, 151}) || l.LastIndex() != 151 {
+			if len(x.read(2, 55)) != 20 || len(x.read(3, 0)) != 75 || countPages(t, x.s) != 1 ||
+				l.HardState() != (HardState{4, 3, 151}) || l.LastIndex() != 151 {
 				t.Fatalf("the replica is not whole: log to %d, %+v", l.LastIndex(), l.HardState())
 			}
 			if err := x.s.DropGroup(movingGroup, []byte("gone"), ofMovingGroup); err != nil {

@@ -220,7 +220,8 @@ func (f *file) look(off, n int64) {
 // range covers fully, so that adjacent ranges share no block. If there is no such block, it
 // selects the block in the middle of the range.
 func looks(off, n int64) (first, end int64) {
-	if first, end = (off+lookBytes-1)/lookBytes, (off+n)/lookBytes; first >= end {
+	first, end = (off+lookBytes-1)/lookBytes, (off+n)/lookBytes
+	if first >= end {
 		first = (off + n/2) / lookBytes
 		end = first + 1
 	}

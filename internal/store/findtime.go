@@ -139,7 +139,8 @@ func (q *query) batches(r *Run, yield func(h *record.Header, records []byte) (bo
 		}
 		more := true
 		err := res.Walk(func(_ *Run, h *record.Header, records []byte) (err error) {
-			if more, err = yield(h, records); err == nil && !more {
+			more, err = yield(h, records)
+			if err == nil && !more {
 				err = record.SkipRest
 			}
 			return err

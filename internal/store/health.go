@@ -42,7 +42,8 @@ func (s *Store) LookAtDisk() {
 		}
 	}
 	d.staleAt.Store(s.stats.Appended.Load() + max(cmp.Or(d.free, roomUnknown)/staleShare, minStaleBytes))
-	if d.used = u.UsedBytes; d.state != before {
+	d.used = u.UsedBytes
+	if d.state != before {
 		s.wakeRewriter() // the rewriter reclaims space
 	}
 	if now, resumeAt := d.stateWith(needs), s.resumeAt(needs); now != d.logged || resumeAt > d.loggedResumeAt {
@@ -161,7 +162,8 @@ func (s *Store) Health() Health {
 	h.Room = max(int64(h.Free)+pool-int64(h.FullBelow)-marginFiles*s.o.WALFileSize, 0)
 	for _, d := range s.Damage() {
 		unreadable := d.Checkpoint || len(d.Ranges) > 0
-		if h.Damaged++; h.Damaged == 1 || unreadable && !h.Unreadable {
+		h.Damaged++
+		if h.Damaged == 1 || unreadable && !h.Unreadable {
 			h.FirstDamaged, h.Unreadable = d.Path, unreadable
 		}
 	}

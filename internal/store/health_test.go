@@ -74,7 +74,8 @@ func TestEntriesEndBeforeTheLastFile(t *testing.T) {
 		t.Errorf("entries are taken until a write finds no room, or %d bytes are left", left)
 	}
 	c.fs.SetQuota(0)
-	if c.refill(); !c.s.TakesEntries() {
+	c.refill()
+	if !c.s.TakesEntries() {
 		t.Error("entries are refused although there is room again")
 	}
 }

@@ -116,7 +116,8 @@ func (im *Import) Add(run Run, data []byte) error {
 	run.Pos = im.out.data.Append(body)
 	run.Flags &^= segment.Shared
 	im.runs = append(im.runs, run)
-	if im.unchecked += len(body); im.unchecked >= minStaleBytes {
+	im.unchecked += len(body)
+	if im.unchecked >= minStaleBytes {
 		im.unchecked = 0
 		im.s.LookAtDisk()
 	}
@@ -238,7 +239,8 @@ func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 		}},
 		Sync: true, Reserve: true,
 		Done: func(pos []wal.Position, werr error) {
-			if err = werr; err == nil {
+			err = werr
+			if err == nil {
 				at = pos[0]
 			}
 			finished.Store(true)

@@ -303,10 +303,13 @@ func TestCrashWhileASnapshotIsInstalled(t *testing.T) {
 		}
 		if x.recover(t, s, c.what) {
 			after++
-		} else if before++; c.done {
-			t.Fatalf("%s: the snapshot was installed and is gone", c.what)
-		} else if err := x.snap.install(s); err != nil {
-			t.Fatalf("%s: installing it again: %v", c.what, err)
+		} else {
+			before++
+			if c.done {
+				t.Fatalf("%s: the snapshot was installed and is gone", c.what)
+			} else if err := x.snap.install(s); err != nil {
+				t.Fatalf("%s: installing it again: %v", c.what, err)
+			}
 		}
 		x.goOn(t, c, s)
 	}

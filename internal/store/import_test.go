@@ -46,10 +46,14 @@ func TestImport(t *testing.T) {
 	for i := range 10 {
 		follower.put(1+i%4, 700, int64(i), record.PartitionID(1+i%3))
 	}
-	follower.s.Append([]Append{{Sync: true, Entries: []Entry{{Index: 11, Term: 9, Data: []byte("junk")}, {Index: 12, Term: 9, Data: []byte("junk")}}}}, nil)
+	follower.s.Append([]Append{{
+		Sync:    true,
+		Entries: []Entry{{Index: 11, Term: 9, Data: []byte("junk")}, {Index: 12, Term: 9, Data: []byte("junk")}},
+	}}, nil)
 	for follower.s.Flush() {
 	}
-	if err := follower.s.Checkpoint([]GroupCut{{Applied: 10, Term: 1, CompactTo: 8, Pages: []Page{{[]byte("old"), []byte("x")}}}}); err != nil {
+	err := follower.s.Checkpoint([]GroupCut{{Applied: 10, Term: 1, CompactTo: 8, Pages: []Page{{[]byte("old"), []byte("x")}}}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	im := follower.s.NewImport(0)
@@ -226,13 +230,15 @@ func TestImportKeepsPagesOnDisk(t *testing.T) {
 	}
 	runtime.ReadMemStats(&installed)
 	held, allocated := int64(received.HeapAlloc-before.HeapAlloc), installed.TotalAlloc-received.TotalAlloc
-	if t.Logf("%d bytes held, %d allocated to install", held, allocated); held > allowed || allocated > allowed {
+	t.Logf("%d bytes held, %d allocated to install", held, allocated)
+	if held > allowed || allocated > allowed {
 		t.Errorf("more than %d", allowed)
 	}
 	n, want := 0, make([]byte, size)
 	random.Seed([32]byte{})
 	err = s.LoadPages(0, func(_, value []byte) error {
-		if _, _ = random.Read(want); bytes.Equal(value, want) {
+		_, _ = random.Read(want)
+		if bytes.Equal(value, want) {
 			n++
 		}
 		return nil

@@ -63,7 +63,8 @@ func (s *span) detached() span {
 // to inspect.
 func (s *Store) inspect(budget int) bool {
 	if s.inspection == nil {
-		if s.inspection = s.newInspection(); s.inspection == nil {
+		s.inspection = s.newInspection()
+		if s.inspection == nil {
 			return false
 		}
 	}
@@ -74,7 +75,8 @@ func (s *Store) inspect(budget int) bool {
 		if err != nil {
 			in.bad = append(in.bad, DamagedRange{x.key.p.id, x.key.level, x.first, x.last, in.f})
 		}
-		if budget -= max(n, gapBytes); n == 0 || err != nil {
+		budget -= max(n, gapBytes)
+		if n == 0 || err != nil {
 			in.spans, in.begun = in.spans[1:], false
 		}
 	}
@@ -139,7 +141,8 @@ func (in *inspection) nextRun(s *Store, x *chainSpan) (r *Run, err error) {
 	}
 	if len(in.mem) > 0 {
 		r = &in.mem[0][0].Run
-		if in.mem[0] = in.mem[0][1:]; len(in.mem[0]) == 0 {
+		in.mem[0] = in.mem[0][1:]
+		if len(in.mem[0]) == 0 {
 			in.mem = in.mem[1:]
 		}
 	}

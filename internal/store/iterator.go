@@ -152,7 +152,8 @@ func (it *runIter) fill(want int) error {
 	it.buf, it.pos = it.buf[:0], 0
 	it.drop()
 	if it.cur == nil {
-		if it.fillFromMemory(want); it.cur == nil && it.in.file == nil {
+		it.fillFromMemory(want)
+		if it.cur == nil && it.in.file == nil {
 			return nil
 		}
 		if it.inMemory {

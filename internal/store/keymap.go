@@ -59,7 +59,8 @@ func (m *keyMap) slot(hi, lo uint64) *keySlot {
 		if s.at == 0 || s.hi == hi && s.lo == lo {
 			return s
 		}
-		if i++; i == uint64(len(m.slots)) {
+		i++
+		if i == uint64(len(m.slots)) {
 			i = 0
 		}
 	}

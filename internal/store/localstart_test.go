@@ -174,7 +174,8 @@ func TestRepairWaitsUntilAnEvictionIsDurable(t *testing.T) {
 	x.s.SetLocalStart(0, x.last, 1, first.last)
 	r := x.s.NewRepair(DamagedRange{1, 0, first.first, first.last, first.file})
 	batch := testBatch(t, 1, 100, 0)
-	if err := errors.Join(r.Add(Run{Partition: 1, Base: first.last, Last: first.last, Epoch: 5, Len: uint32(len(batch))}, batch), r.Finish()); err != nil {
+	err := errors.Join(r.Add(Run{Partition: 1, Base: first.last, Last: first.last, Epoch: 5, Len: uint32(len(batch))}, batch), r.Finish())
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := r.Commit(); !r.NeedsCheckpoint() || !errors.Is(err, ErrConflict) {

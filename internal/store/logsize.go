@@ -8,7 +8,8 @@ func (l *Log) Exceeds(i record.Index, bytes int) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for _, e := range l.entries[min(max(i, l.compacted), l.last())-l.compacted:] {
-		if bytes -= int(e.size); bytes <= 0 {
+		bytes -= int(e.size)
+		if bytes <= 0 {
 			return true
 		}
 	}

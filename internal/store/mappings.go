@@ -78,7 +78,8 @@ func (s *Store) acquireMapping(f *file, create bool) *mapping {
 	}
 	// Store.discard takes a file from the table before it removes its mapping.
 	added := c.byFile[f] == nil && len(c.byFile) < maxMappings && !c.closed && s.files.get(f.id()) == f
-	if c.bytes += int64(len(m.Bytes())); added {
+	c.bytes += int64(len(m.Bytes()))
+	if added {
 		c.clock++
 		c.byFile[f], m.used = m, c.clock
 	}
@@ -162,8 +163,10 @@ func (c *mappings) remove(chosen func(*file, *mapping) bool) {
 	var unused []*mapping
 	c.mu.Lock()
 	for f, m := range c.byFile {
-		if m.removed = chosen(f, m); m.removed {
-			if delete(c.byFile, f); m.users == 0 {
+		m.removed = chosen(f, m)
+		if m.removed {
+			delete(c.byFile, f)
+			if m.users == 0 {
 				unused = append(unused, m)
 			}
 		}
@@ -264,7 +267,8 @@ func (s *Store) queueBlocks(f *file, m *mapping, block int, upTo int64) {
 		case f.level > 0 || next < len(m.paid):
 			return
 		default:
-			if ref = (blockRef{s.files.next(f), next - len(m.paid)}); ref.f == nil {
+			ref = blockRef{s.files.next(f), next - len(m.paid)}
+			if ref.f == nil {
 				return
 			}
 		}

@@ -68,7 +68,8 @@ func TestMappedReads(t *testing.T) {
 		t.Error("a mapping gives other records than the file")
 	}
 	x.s.unmapIdle()
-	if x.s.unmapIdle(); x.s.Mapped() != 0 {
+	x.s.unmapIdle()
+	if x.s.Mapped() != 0 {
 		t.Errorf("%d bytes of idle files are mapped", x.s.Mapped())
 	}
 }
@@ -116,7 +117,8 @@ func TestAMappedFileIsNotReusedUnderItsReader(t *testing.T) {
 	if x.s.Mapped() != 5<<20 || !bytes.Equal(slices.Concat(r.Buffers...), want) {
 		t.Errorf("the records have changed, or %d bytes are mapped", x.s.Mapped())
 	}
-	if r.Release(); x.s.Mapped() != 0 {
+	r.Release()
+	if x.s.Mapped() != 0 {
 		t.Error("a freed file stays mapped")
 	}
 }

@@ -96,7 +96,13 @@ func newWorld(tb testing.TB, seed uint64, groups int) *world {
 	w.o.Rewriting = Rewriting{MinFiles: 2, MaxFiles: 5, OwnFile: 12 << 10}
 	w.o.Salt = rand.NewChaCha8([32]byte{byte(seed)})
 	for g := range groups {
-		w.logs = append(w.logs, &modelLog{id: record.ShardID(g), term: 1, parts: map[record.PartitionID]*modelPartition{}, pages: map[string]string{}, dirty: map[string]bool{}})
+		w.logs = append(w.logs, &modelLog{
+			id:    record.ShardID(g),
+			term:  1,
+			parts: map[record.PartitionID]*modelPartition{},
+			pages: map[string]string{},
+			dirty: map[string]bool{},
+		})
 	}
 	w.open()
 	return w
@@ -115,7 +121,8 @@ func (w *world) tryOpen() (err error) {
 		w.o.FS = w.wrap(w.fs)
 	}
 	w.touch(func() { w.s, err = Open(w.o) })
-	if w.opened++; err == nil { // vary the cache size: all records, some, none
+	w.opened++
+	if err == nil { // vary the cache size: all records, some, none
 		w.s.SetCache([]int64{8 << 20, 160 << 10, 0}[w.opened%3])
 	}
 	return err
@@ -313,7 +320,11 @@ func (w *world) runOf(l *modelLog, e *modelEntry, r modelRun, p *modelPartition)
 
 // cut returns a group's part of a checkpoint.
 func (w *world) cut(l *modelLog) GroupCut {
-	c := GroupCut{Group: l.id, Applied: l.applied, CompactTo: max(l.applied-min(l.applied, record.Index(w.rng.IntN(4))), w.s.Log(l.id).FirstIndex()-1)}
+	c := GroupCut{
+		Group:     l.id,
+		Applied:   l.applied,
+		CompactTo: max(l.applied-min(l.applied, record.Index(w.rng.IntN(4))), w.s.Log(l.id).FirstIndex()-1),
+	}
 	c.Term = 0
 	if l.applied > 0 {
 		c.Term = l.entries[l.applied-1].term
@@ -335,7 +346,8 @@ func (w *world) checkpoint() {
 	w.apply(w.rng.IntN(4)) // entries are applied between capturing and committing the checkpoint
 	var err error
 	w.touch(func() { err = w.s.Checkpoint(cuts) })
-	if w.must(err); err != nil {
+	w.must(err)
+	if err != nil {
 		for _, c := range cuts { // the next checkpoint must include these pages
 			for _, p := range c.Pages {
 				w.logs[c.Group].dirty[string(p.Key)] = true

@@ -260,7 +260,8 @@ func (b *objectBlock) wellFormed(p record.PartitionID, info *blockInfo) bool {
 			}
 			body, next = body[n:], last+1
 		}
-		if pos += int(r.Len); next != r.Last+1 {
+		pos += int(r.Len)
+		if next != r.Last+1 {
 			return false
 		}
 	}

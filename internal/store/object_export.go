@@ -128,7 +128,8 @@ func (w *objectWriter) finish() ([]byte, Object, error) {
 	if w.err != nil {
 		return nil, Object{}, w.err
 	}
-	if w.endBlock(); len(w.table.blocks) == 0 {
+	w.endBlock()
+	if len(w.table.blocks) == 0 {
 		return nil, Object{}, ErrNothingToExport
 	}
 	data := w.table.appendTo(w.data, &w.object)

@@ -39,7 +39,16 @@ func smallObject(tb testing.TB) ([]byte, Object) {
 // The example in the format's page is the golden file.
 func TestObjectGolden(t *testing.T) {
 	data, o := smallObject(t)
-	want := Object{Key: "object", Partition: 7, First: 98, Last: 110, MaxTime: 1010, LastID: record.EntryID{Time: 1110}, Size: uint32(len(data)), HasMarkers: true}
+	want := Object{
+		Key:        "object",
+		Partition:  7,
+		First:      98,
+		Last:       110,
+		MaxTime:    1010,
+		LastID:     record.EntryID{Time: 1110},
+		Size:       uint32(len(data)),
+		HasMarkers: true,
+	}
 	if o != want {
 		t.Errorf("got %+v, want %+v", o, want)
 	}
@@ -69,7 +78,10 @@ func TestVerifyObjectFindsEveryChange(t *testing.T) {
 	}
 	other := o
 	other.Partition++
-	for name, err := range map[string]error{"a longer object": verify(append(slices.Clone(data), 0), o), "another object": verify(data, other)} {
+	for name, err := range map[string]error{
+		"a longer object": verify(append(slices.Clone(data), 0), o),
+		"another object":  verify(data, other),
+	} {
 		if !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -122,7 +134,8 @@ func FuzzObject(f *testing.F) {
 		f.Add(changed)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if data = bytes.Clone(data); len(data) >= objectFooterBytes {
+		data = bytes.Clone(data)
+		if len(data) >= objectFooterBytes {
 			footer := data[len(data)-objectFooterBytes:]
 			binary.LittleEndian.PutUint32(footer[44:], crc32.Checksum(footer[:44], castagnoli))
 		}
@@ -145,7 +158,8 @@ func FuzzObject(f *testing.F) {
 			}
 			var res Result
 			r := coldRead{walker: walker{dst: &res, from: info.first, limit: info.last + 1, left: len(data)}}
-			if r.readBlock(b); r.next != info.last+1 || res.Size != len(b.data) {
+			r.readBlock(b)
+			if r.next != info.last+1 || res.Size != len(b.data) {
 				t.Fatalf("read %d of %d bytes, up to offset %d of %+v", res.Size, len(b.data), r.next, info)
 			}
 			res.Batches(func(*Run, []byte) bool { return true })

@@ -284,7 +284,15 @@ func (s *Store) loadRuns(out *span, in *segment.Span, from record.Offset) error 
 }
 
 func newSpan(f *file, in *segment.Span) span {
-	return span{file: f, first: in.First, last: in.Last, maxTime: in.MaxTimestamp, bytes: uint32(in.Bytes), records: uint32(in.Records), block: in.Block}
+	return span{
+		file:    f,
+		first:   in.First,
+		last:    in.Last,
+		maxTime: in.MaxTimestamp,
+		bytes:   uint32(in.Bytes),
+		records: uint32(in.Records),
+		block:   in.Block,
+	}
 }
 
 // arrange sorts a loaded partition's spans and drops those below its log start offsets. A
@@ -356,10 +364,12 @@ func (s *Store) checkLogs(st *checkpoint.State) error {
 	for g, l := range s.groups {
 		l.hard.Commit = max(l.hard.Commit, s.durable[g].Applied)
 		if l.hard.Commit > l.last() {
-			return s.damage(s.walDir(), 0, fmt.Sprintf("the log of group %d ends at entry %d, but entry %d was committed", g, l.last(), l.hard.Commit))
+			return s.damage(s.walDir(), 0, fmt.Sprintf("the log of group %d ends at entry %d, but entry %d was committed",
+				g, l.last(), l.hard.Commit))
 		}
 		t, _ := l.term(l.last())
-		if t = max(t, s.durable[g].Term); t > l.hard.Term {
+		t = max(t, s.durable[g].Term)
+		if t > l.hard.Term {
 			l.hard.Term, l.hard.Vote = t, 0
 		}
 	}

@@ -134,7 +134,8 @@ func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clock++
-	if p = c.byKey[x.pieceKey]; p != nil {
+	p = c.byKey[x.pieceKey]
+	if p != nil {
 		next = p.ahead && !p.run
 		c.use(p, want)
 		return p, false, next
@@ -149,7 +150,8 @@ func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 	if !worth {
 		return nil, false, false
 	}
-	if p = c.take(x); p == nil {
+	p = c.take(x)
+	if p == nil {
 		return nil, false, false
 	}
 	c.use(p, all)
@@ -289,7 +291,8 @@ func (c *pieces) drop(p *piece) {
 
 // loaded ends the loading of a piece, of which n bytes were read.
 func (p *piece) loaded(n int, err error) {
-	if p.failed = err != nil && n == 0; p.failed {
+	p.failed = err != nil && n == 0
+	if p.failed {
 		p.owner.mu.Lock()
 		if !p.lost {
 			p.owner.drop(p)
@@ -330,7 +333,8 @@ func (p *piece) release() {
 	c := p.owner
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.users--; p.users == 0 && p.lost {
+	p.users--
+	if p.users == 0 && p.lost {
 		c.free = append(c.free, p)
 	}
 }
@@ -485,7 +489,8 @@ func (s *Store) loadPiece(p *piece) {
 		err = errGone
 	} else {
 		s.prefetch(f, p.at, size)
-		if err = s.reader.ReadData(f.path, p.buf[:size], p.at); err == nil {
+		err = s.reader.ReadData(f.path, p.buf[:size], p.at)
+		if err == nil {
 			n = int(size)
 		}
 	}
@@ -497,7 +502,8 @@ func (s *Store) loadPiece(p *piece) {
 // of a WAL file, it continues with the next WAL file.
 func (s *Store) queueFollowing(x extent, upTo int64) {
 	for range aheadPieces {
-		if x.at += x.n; x.at >= upTo {
+		x.at += x.n
+		if x.at >= upTo {
 			if x.f.level > 0 {
 				return
 			}

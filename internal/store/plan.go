@@ -119,7 +119,8 @@ func (r *Rewriting) debt(files []candidate) float64 {
 		case f.dead():
 			dead += f.size
 		case f.short(r):
-			if waiting++; waiting >= r.MinFiles {
+			waiting++
+			if waiting >= r.MinFiles {
 				short += f.size
 			}
 		}

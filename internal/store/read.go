@@ -97,7 +97,8 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 		if err != nil && !w.endsAt(err) {
 			return err
 		}
-		if dst.addRun(&r.Run, dst.Size-before); dst.Oversize > 0 {
+		dst.addRun(&r.Run, dst.Size-before)
+		if dst.Oversize > 0 {
 			dst.OversizeTime = r.LogTime
 		}
 		if err != nil {
@@ -107,7 +108,8 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 			it.advance()
 		}
 	}
-	if dst.Next = w.next; w.full && !dst.own && w.marks == nil {
+	dst.Next = w.next
+	if w.full && !dst.own && w.marks == nil {
 		w.ahead(max(dst.Ahead, min(maxBytes, aheadBytes)))
 	}
 	// The log start offset may have risen above the requested offset during the read. Records
@@ -347,14 +349,16 @@ func (w *walker) file(r *located, it *runIter) error {
 		if err != nil || int64(n) > end-pos || last > r.Last {
 			return w.s.damage(w.s.pathOf(r.f), pos, "there is no record batch where the run index names one")
 		}
-		if w.full = last >= w.from && w.exceeds(n); w.full {
+		w.full = last >= w.from && w.exceeds(n)
+		if w.full {
 			w.dst.More = true
 		} else if err := w.take(r, it, pos, n, base); err != nil {
 			if !w.dst.Salvage || base >= w.from {
 				return err
 			}
 			var ok bool
-			if pos, base, ok = w.skipDamage(r, pos, base); !ok {
+			pos, base, ok = w.skipDamage(r, pos, base)
+			if !ok {
 				return err
 			}
 			continue

@@ -157,7 +157,8 @@ func (s *Store) KeepUnread() {
 	slices.SortFunc(lags, func(a, b lag) int { return cmp.Compare(a.distance, b.distance) })
 	var unread int64
 	for _, l := range lags {
-		if unread += l.unread; unread >= l.distance/unreadShare {
+		unread += l.unread
+		if unread >= l.distance/unreadShare {
 			s.cacheLast(l.distance + s.o.TailBytes/tailMargin)
 		}
 	}

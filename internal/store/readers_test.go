@@ -145,7 +145,8 @@ func TestCacheGrowsForAReaderOfManyPartitions(t *testing.T) {
 	x := openLagging(t)
 	for round := range 25 {
 		for p := range record.PartitionID(partitions) {
-			if x.write(p+1, 1); round < 2 {
+			x.write(p+1, 1)
+			if round < 2 {
 				x.readLast(p+1, Result{})
 			}
 		}

@@ -127,7 +127,8 @@ func (r *Repair) Commit() error {
 	defer s.rewriting.Unlock()
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
-	if x, ok := s.spanOf(r.bad); !ok || x.first < r.from || x.last >= r.next || r.straddled() || s.compactionEpoch(r.p) != r.epoch || r.NeedsCheckpoint() {
+	x, ok := s.spanOf(r.bad)
+	if !ok || x.first < r.from || x.last >= r.next || r.straddled() || s.compactionEpoch(r.p) != r.epoch || r.NeedsCheckpoint() {
 		return ErrConflict
 	}
 	// Abort any rewrite or compaction in progress, which would later reinstall the spans that

@@ -158,7 +158,8 @@ func flipAt(t *testing.T, fs vfs.FS, path string, at func(used int) int) {
 func TestScrubAndRepair(t *testing.T) {
 	peer := mixedStore(t, smallFiles(vfs.NewMem()))
 	defer peer.s.Close()
-	if scrubAll(peer.s); len(peer.s.Damage()) > 0 {
+	scrubAll(peer.s)
+	if len(peer.s.Damage()) > 0 {
 		t.Fatalf("an intact store: %+v", peer.s.Damage())
 	}
 	want, paths := contents(t, peer), dataFiles(t, peer.s.o.FS)
@@ -205,7 +206,8 @@ func TestScrubAndRepair(t *testing.T) {
 					t.Fatalf("%d errors, and damage %+v:\n%s", n, x.s.Damage(), &log)
 				}
 				for range 2 {
-					if scrubAll(x.s); len(x.s.Damage()) > 0 || !bytes.Equal(contents(t, x), want) {
+					scrubAll(x.s)
+					if len(x.s.Damage()) > 0 || !bytes.Equal(contents(t, x), want) {
 						t.Fatalf("the records differ, or there is damage: %+v", x.s.Damage())
 					}
 					x.reopen(t, o)
@@ -296,7 +298,8 @@ func TestRepairBesideARewrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	x.heal(t, peer.s)
-	if x.reopen(t, o); !bytes.Equal(contents(t, x), contents(t, peer)) {
+	x.reopen(t, o)
+	if !bytes.Equal(contents(t, x), contents(t, peer)) {
 		t.Fatal("the records differ")
 	}
 }
@@ -331,7 +334,8 @@ func TestRepairRefusesASpanAcrossItsStart(t *testing.T) {
 	if err := r.Commit(); !errors.Is(err, ErrConflict) {
 		t.Errorf("committing: %v", err)
 	}
-	if r.Abort(); !bytes.Equal(contents(t, x), want) {
+	r.Abort()
+	if !bytes.Equal(contents(t, x), want) {
 		t.Error("records are gone")
 	}
 }
@@ -352,7 +356,8 @@ func TestDamageInADeletedPartitionAsksForACheckpoint(t *testing.T) {
 		x.s.DropPartition(0, x.last, bad.Partition)
 	}
 	for range 4 {
-		if rewriteAll(t, x.s); x.s.RetireDamaged() {
+		rewriteAll(t, x.s)
+		if x.s.RetireDamaged() {
 			x.checkpoint()
 		}
 	}

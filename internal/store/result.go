@@ -176,7 +176,8 @@ func (r *Result) each(yield func(run *Run, batch, rest []byte) bool) {
 				return
 			}
 			batch, rest := b[:min(n, len(b)):min(n, len(b))], []byte(nil)
-			if b = b[len(batch):]; len(batch) < n {
+			b = b[len(batch):]
+			if len(batch) < n {
 				i++
 				rest = r.Buffers[i]
 			}

@@ -121,7 +121,8 @@ func (s *Store) beginJob(budget int) (bool, error) {
 		s.cleanFirst = false
 	}
 	var err error
-	if s.job, err = s.newJob(); s.job != nil || err != nil {
+	s.job, err = s.newJob()
+	if s.job != nil || err != nil {
 		return errors.Is(err, errGone), unlessGone(err) // a checkpoint removed the file; plan again
 	}
 	return s.clean(budget)
@@ -169,7 +170,8 @@ func (s *Store) newJob() (*job, error) {
 		return nil, nil
 	}
 	j := &job{s: s, old: map[*file]bool{}, many: map[chainKey]bool{}, moved: map[bodyKey]uint32{}}
-	if chosen = fitting(cs, chosen, int64(s.roomLeft(s.segmentDir())/2)); len(chosen) == 0 {
+	chosen = fitting(cs, chosen, int64(s.roomLeft(s.segmentDir())/2))
+	if len(chosen) == 0 {
 		return nil, nil // wait for space; until then only files without live data are freed
 	}
 	for _, i := range chosen {
@@ -324,12 +326,14 @@ func (j *job) open() (err error) {
 func (j *job) fromSpan() (r *Run, err error) {
 	if len(j.mem) > 0 {
 		r = &j.mem[0][0].Run
-		if j.mem[0] = j.mem[0][1:]; len(j.mem[0]) == 0 {
+		j.mem[0] = j.mem[0][1:]
+		if len(j.mem[0]) == 0 {
 			j.mem = j.mem[1:]
 		}
 		return r, nil
 	}
-	if r, err = j.cur.Next(); r == nil {
+	r, err = j.cur.Next()
+	if r == nil {
 		j.cur = nil
 	}
 	return r, err
@@ -360,7 +364,8 @@ func (j *job) step(budget int) (more bool, err error) {
 			break
 		}
 		w.ends = j.own
-		if j.keys = j.keys[1:]; len(j.keys) > 0 {
+		j.keys = j.keys[1:]
+		if len(j.keys) > 0 {
 			if err := j.begin(); err != nil {
 				return false, err
 			}

@@ -66,14 +66,22 @@ func (c *crowded) leave(bytes int64) {
 func (c *crowded) put(size int) error {
 	c.last++
 	err := errors.New("there is no answer")
-	c.s.Append([]Append{{Group: 1, Entries: []Entry{{Index: c.last, Term: 1, Data: make([]byte, size)}}, Sync: true}}, func(e error) { err = e })
+	c.s.Append([]Append{{Group: 1, Entries: []Entry{{Index: c.last, Term: 1, Data: make([]byte, size)}}, Sync: true}}, func(e error) {
+		err = e
+	})
 	for c.s.Flush() {
 	}
 	return err
 }
 
 func (c *crowded) checkpoint() error {
-	return c.s.Checkpoint([]GroupCut{{Group: 1, Applied: c.last, Term: 1, CompactTo: c.last, Pages: []Page{{[]byte("k"), make([]byte, 1<<20)}}}})
+	return c.s.Checkpoint([]GroupCut{{
+		Group:     1,
+		Applied:   c.last,
+		Term:      1,
+		CompactTo: c.last,
+		Pages:     []Page{{[]byte("k"), make([]byte, 1<<20)}},
+	}})
 }
 
 // The disk is copy-on-write and has a quota that statfs does not report. New records are
@@ -205,7 +213,8 @@ func TestWritesWaitForRoom(t *testing.T) {
 		for waiting := true; waiting; {
 			select {
 			case err := <-done:
-				if waiting = false; heals != (err == nil) {
+				waiting = false
+				if heals != (err == nil) {
 					t.Errorf("room comes: %t, it ends with %v", heals, err)
 				}
 			case <-time.After(time.Millisecond):

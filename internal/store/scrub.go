@@ -45,7 +45,8 @@ func (s *Store) Scrub() (bytes int64, passed bool) {
 	if len(c.queue) == 0 {
 		c.queue = s.toScrub()
 	}
-	if bytes = s.scrubStep(c); len(c.queue) == 0 {
+	bytes = s.scrubStep(c)
+	if len(c.queue) == 0 {
 		s.stats.LastScrub.Store(s.o.Clock.Now().UnixMilli())
 	}
 	return bytes, len(c.queue) == 0
@@ -112,7 +113,8 @@ func (s *Store) toScrub() []checkpoint.FileID {
 // scrubIndex verifies the index of a data file, and prepares c for the file itself.
 func (s *Store) scrubIndex(c *scrubber, id checkpoint.FileID) (bytes int64, err error) {
 	var x *segment.Index
-	if c.f = s.files.get(id); c.f == nil {
+	c.f = s.files.get(id)
+	if c.f == nil {
 		c.f = &file{level: id.Level, num: id.Num} // a WAL file with log entries, but no records
 	}
 	current := func() *segment.Index {
@@ -121,10 +123,12 @@ func (s *Store) scrubIndex(c *scrubber, id checkpoint.FileID) (bytes int64, err 
 		return c.f.index
 	}
 	var end int64
-	if x = current(); x != nil {
+	x = current()
+	if x != nil {
 		bytes = x.Size
 		// A checkpoint may replace and remove an index that is not final.
-		if end, err = s.reader.VerifyIndex(x); err != nil && current() == x {
+		end, err = s.reader.VerifyIndex(x)
+		if err != nil && current() == x {
 			return bytes, s.indexError(c.f, x, err)
 		}
 	}
@@ -227,7 +231,8 @@ func (s *Store) scrubCheckpoint(pace func(bytes int64) bool) {
 		s.stats.DamageFound.Add(1)
 		s.o.Logger.Error("stored data was damaged, and is rewritten from memory: check this node's disk", "file", replaced)
 	}
-	if err = s.explain(err); err != nil && !errors.Is(err, ErrDamaged) {
+	err = s.explain(err)
+	if err != nil && !errors.Is(err, ErrDamaged) {
 		s.o.Logger.Warn("the scrubber skips the checkpoint", "error", err)
 	}
 }

@@ -43,7 +43,8 @@ func TestScrubberBypassesThePageCache(t *testing.T) {
 	x := mixedStore(t, smallFiles(cachedReadFS{crashfs.Direct{FS: mem}, t, &refuse}))
 	defer x.s.Close()
 	refuse = true
-	if scrubAll(x.s); len(x.s.Damage()) > 0 {
+	scrubAll(x.s)
+	if len(x.s.Damage()) > 0 {
 		t.Fatalf("an intact store: %+v", x.s.Damage())
 	}
 	refuse = false
@@ -53,7 +54,8 @@ func TestScrubberBypassesThePageCache(t *testing.T) {
 			break
 		}
 	}
-	if scrubAll(x.s); len(x.s.Damage()) != 1 {
+	scrubAll(x.s)
+	if len(x.s.Damage()) != 1 {
 		t.Errorf("the scrubber has found %+v", x.s.Damage())
 	}
 }

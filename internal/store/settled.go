@@ -248,7 +248,8 @@ func (s *Store) surveyGroup(g record.ShardID, by Settled, ps []*partition, dead 
 			if at == nil || at.id != id {
 				end()
 				i, ok := slices.BinarySearchFunc(ps, id, func(p *partition, id record.PartitionID) int { return cmp.Compare(p.id, id) })
-				if at, next = nil, 0; !ok {
+				at, next = nil, 0
+				if !ok {
 					return
 				}
 				at = ps[i]

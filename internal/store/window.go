@@ -117,7 +117,8 @@ func (w *window) readCached(j *job) error {
 			continue
 		}
 		err := w.set(j, it, c.Bytes(pos, n))
-		if c.Release(); err != nil {
+		c.Release()
+		if err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,8 @@ func TestRemovalsAreInTheMetrics(t *testing.T) {
 	manage(t, s, "PUT", "/api/queues/%2F/short", `{"arguments":{"x-max-length":1,"x-dead-letter-exchange":"missing"}}`)
 	manage(t, s, "PUT", "/api/queues/%2F/log", `{"durable":true,"arguments":{"x-queue-type":"stream"}}`)
 	for to := range strings.FieldsSeq("short short short log") {
-		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
+		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish",
+			`{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
 	}
 	manage(t, s, "DELETE", "/api/queues/%2F/short/contents", "")
 	b := s.Broker()

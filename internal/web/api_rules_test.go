@@ -17,11 +17,36 @@ func TestRules(t *testing.T) {
 	var own, all []apitypes.Rule
 	c.ok("GET", "/v1/rules", "", &own)
 	c.ok("GET", "/v1/rules?all=true", "", &all)
-	if len(own) != 2 || own[1] != (apitypes.Rule{Principal: "ann", Permission: "allow", Operation: "read", Resource: "topic", Pattern: "literal", Name: "orders", Host: "*"}) ||
-		own[0] != (apitypes.Rule{Principal: "*", Permission: "deny", Operation: "all", Resource: "cluster", Pattern: "literal", Name: "kafka-cluster", Host: "::1"}) {
+	if len(own) != 2 ||
+		own[1] != (apitypes.Rule{
+			Principal:  "ann",
+			Permission: "allow",
+			Operation:  "read",
+			Resource:   "topic",
+			Pattern:    "literal",
+			Name:       "orders",
+			Host:       "*",
+		}) ||
+		own[0] != (apitypes.Rule{
+			Principal:  "*",
+			Permission: "deny",
+			Operation:  "all",
+			Resource:   "cluster",
+			Pattern:    "literal",
+			Name:       "kafka-cluster",
+			Host:       "::1",
+		}) {
 		t.Errorf("the rules are %+v", own)
 	}
-	logs := apitypes.Rule{Principal: "ann", Permission: "allow", Operation: "write", Resource: "topic", Pattern: "prefixed", Name: "logs", Host: "*"}
+	logs := apitypes.Rule{
+		Principal:  "ann",
+		Permission: "allow",
+		Operation:  "write",
+		Resource:   "topic",
+		Pattern:    "prefixed",
+		Name:       "logs",
+		Host:       "*",
+	}
 	found := false
 	for _, r := range all {
 		found = found || r == logs

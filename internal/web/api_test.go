@@ -137,7 +137,8 @@ func TestQueues(t *testing.T) {
 		}
 	}
 	c.publish("work", "left")
-	if status, got := c.do("DELETE", "/v1/queues/work?if-empty=true", ""); status != 409 || !strings.Contains(got, "queue 'work' in vhost '/' not empty") {
+	status, got := c.do("DELETE", "/v1/queues/work?if-empty=true", "")
+	if status != 409 || !strings.Contains(got, "queue 'work' in vhost '/' not empty") {
 		t.Errorf("deleting what is not empty: %d %s", status, got)
 	}
 	c.ok("DELETE", "/v1/queues/work", "", &n)
@@ -208,7 +209,8 @@ func TestUsersAndGuard(t *testing.T) {
 	c.ok("PUT", "/v1/users/root", `{"tags":["administrator"]}`, nil)
 	var users []apitypes.User
 	c.ok("GET", "/v1/users", "", &users)
-	if len(users) != 3 || users[0].Name != "app" || users[0].Permissions[0] != (apitypes.Permission{Tenant: "/", Configure: "^app", Write: ".*"}) {
+	if len(users) != 3 || users[0].Name != "app" ||
+		users[0].Permissions[0] != (apitypes.Permission{Tenant: "/", Configure: "^app", Write: ".*"}) {
 		t.Errorf("users: %+v", users)
 	}
 	login := func(name, password string) func(*http.Request) {
@@ -283,7 +285,8 @@ func TestWatching(t *testing.T) {
 		{"/readyz", "", 200},
 	} {
 		c.change = func(r *http.Request) {
-			if r.RemoteAddr = "192.0.2.7:5"; x.name != "" {
+			r.RemoteAddr = "192.0.2.7:5"
+			if x.name != "" {
 				r.SetBasicAuth(x.name, x.name)
 			}
 		}

@@ -13,11 +13,12 @@ import (
 
 func TestAudit(t *testing.T) {
 	var out strings.Builder
-	h := audited(audit.New(slog.New(slog.NewTextHandler(&out, nil)), clock.System()), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/secret" {
-			w.WriteHeader(http.StatusForbidden)
-		}
-	}))
+	h := audited(audit.New(slog.New(slog.NewTextHandler(&out, nil)), clock.System()),
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/secret" {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		}))
 	for request, line := range map[string]string{
 		"PUT /v1/users/get":               `event=change protocol=http client=192.0.2.1 operation="PUT /v1/users/get"`,
 		"GET /secret":                     `event=denied protocol=http client=192.0.2.1 operation="GET /secret" error="403 Forbidden"`,

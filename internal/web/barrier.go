@@ -108,7 +108,8 @@ type unconfirmed struct {
 
 // WriteHeader implements http.ResponseWriter.
 func (u *unconfirmed) WriteHeader(status int) {
-	if u.replaced = status == http.StatusNotFound || status == http.StatusUnauthorized; !u.replaced {
+	u.replaced = status == http.StatusNotFound || status == http.StatusUnauthorized
+	if !u.replaced {
 		u.ResponseWriter.WriteHeader(status)
 		return
 	}

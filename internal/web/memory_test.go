@@ -53,7 +53,8 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	const get = `{"count":20,"ackmode":"ack_requeue_false"}`
 	for _, x := range [][2]string{{"/v1/queues/QUEUE/peek?max=20", ""}, {"/api/queues/%2F/QUEUE/get", get}} {
 		var list []struct{}
-		if err := json.Unmarshal([]byte(send("POST", strings.Replace(x[0], "QUEUE", "many", 1), x[1], 200)), &list); err != nil || len(list) != 4 {
+		if err := json.Unmarshal([]byte(send("POST", strings.Replace(x[0], "QUEUE", "many", 1), x[1], 200)), &list); err != nil ||
+			len(list) != 4 {
 			t.Errorf("%s: %d messages, %v; want the 4 that fit a quarter of the budget", x[0], len(list), err)
 		}
 		var one []struct {

@@ -20,7 +20,8 @@ func addMirror(t *testing.T, s *server.Server) {
 	t.Cleanup(func() { manage(t, s, "POST", "/v1/mirrors/main/delete", `{"deleteTopics": true}`) })
 	poll := time.NewTicker(20 * time.Millisecond)
 	defer poll.Stop()
-	for page := ""; !strings.Contains(page, "polylog_mirror_offsets_age_seconds{") || !strings.Contains(page, "polylog_mirror_items_age_seconds{"); <-poll.C {
+	for page := ""; !strings.Contains(page, "polylog_mirror_offsets_age_seconds{") ||
+		!strings.Contains(page, "polylog_mirror_items_age_seconds{"); <-poll.C {
 		page = scrape(t, s, "/metrics/per-object")
 	}
 }

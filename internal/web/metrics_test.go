@@ -42,7 +42,8 @@ func busy(t *testing.T) *server.Server {
 		manage(t, s, "PUT", "/api/queues/%2F/"+from, `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"`+to+`"}}`)
 	}
 	for to := range strings.FieldsSeq("orders orders orders orders orders work work nowhere") {
-		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
+		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish",
+			`{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
 	}
 	b := s.Broker()
 	var letter record.Record
@@ -63,7 +64,10 @@ func busy(t *testing.T) *server.Server {
 		t.Fatal(err)
 	}
 	create := &redisstream.Create{In: redisstream.In{Partition: orders.Partitions[0].ID(), Group: awkward}}
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(nil, orders.Partitions[0], nil, create, done) }); err != nil {
+	_, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) {
+		b.RedisGroups.Propose(nil, orders.Partitions[0], nil, create, done)
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	for q := range b.ListQueues(metadata.DefaultTenant) {
@@ -111,7 +115,8 @@ func TestMetricPages(t *testing.T) {
 // TestFindingsMetric: a scrape shows the latest judgement, and a node that is starting shows only that.
 func TestFindingsMetric(t *testing.T) {
 	s := busy(t)
-	manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"failed","payload":"x","payload_encoding":"string","properties":{}}`)
+	manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish",
+		`{"routing_key":"failed","payload":"x","payload_encoding":"string","properties":{}}`)
 	get(t, web.New(s), "/healthz")
 	if page := scrape(t, s, "/metrics/per-object"); !strings.Contains(page, `polylog_queue_dead_letters{queue="failed",vhost="/"} 1`) {
 		t.Error("a client's own message counts as a dead letter")

@@ -92,7 +92,8 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 			continue
 		}
 		status, body := c.do("GET", strings.NewReplacer("{name}", "x", "{id}", "1").Replace(path), "")
-		if checked++; status != http.StatusOK {
+		checked++
+		if status != http.StatusOK {
 			want = cmp.Or(methods["get"].Responses["default"].Content["application/json"].Schema, d.Components.Schemas["Failure"])
 			checked--
 		}
@@ -121,7 +122,12 @@ func (d *document) match(s *schema, value any) error {
 		return nil
 	}
 	goTypes := map[string]string{
-		"string": "string", "boolean": "bool", "integer": "float64", "number": "float64", "array": "[]interface {}", "object": "map[string]interface {}",
+		"string":  "string",
+		"boolean": "bool",
+		"integer": "float64",
+		"number":  "float64",
+		"array":   "[]interface {}",
+		"object":  "map[string]interface {}",
 	}
 	if fmt.Sprintf("%T", value) != goTypes[s.Type] {
 		return fmt.Errorf("%v is no %s", value, s.Type)

@@ -49,7 +49,8 @@ func manage(t *testing.T, s *server.Server, method, path, body string) {
 	r.SetBasicAuth("guest", "guest")
 	r.RemoteAddr, r.Host = "127.0.0.1:1", "127.0.0.1"
 	w := httptest.NewRecorder()
-	if web.New(s).ServeHTTP(w, r); w.Code/100 != 2 {
+	web.New(s).ServeHTTP(w, r)
+	if w.Code/100 != 2 {
 		t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
 	}
 }
@@ -59,7 +60,8 @@ func TestOverviewDashboard(t *testing.T) {
 	for range 2 {
 		manage(t, s, "PUT", "/api/queues/%2F/q", "{}")
 	}
-	manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"q","payload":"x","payload_encoding":"string","properties":{}}`)
+	manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish",
+		`{"routing_key":"q","payload":"x","payload_encoding":"string","properties":{}}`)
 	all := scrape(t, s, "/metrics")
 	for _, family := range overview {
 		if !strings.Contains(all, "\n"+family+" ") && !strings.Contains(all, "\n"+family+"{") {
@@ -90,7 +92,8 @@ func TestDetailed(t *testing.T) {
 		manage(t, s, "PUT", "/api/queues/"+vhost+"/q", "{}")
 	}
 	manage(t, s, "POST", "/api/bindings/%2F/e/amq.topic/q/q", `{"routing_key":"k"}`)
-	manage(t, s, "POST", "/api/exchanges/%2F/amq.topic/publish", `{"routing_key":"k","payload":"x","payload_encoding":"string","properties":{}}`)
+	manage(t, s, "POST", "/api/exchanges/%2F/amq.topic/publish",
+		`{"routing_key":"k","payload":"x","payload_encoding":"string","properties":{}}`)
 	c, err := s.AMQP().Connect(t.Context(), &amqpclient.Login{Vhost: "/", User: "guest", Password: "guest"})
 	if err != nil {
 		t.Fatal(err)
@@ -108,14 +111,17 @@ func TestDetailed(t *testing.T) {
 		{"family=queue_metrics&family=queue_consumer_count", []string{`rabbitmq_detailed_queue_messages_bytes{queue="q",vhost="/"} 1`, `rabbitmq_detailed_queue_consumers{queue="q",vhost="other"} 0`}, nil},
 		{"family=queue_metrics&vhost=none", nil, []string{"rabbitmq_detailed_queue"}},
 		{"family=exchange_bindings&family=vhost_status&family=exchange_names&vhost=other", []string{
-			`rabbitmq_cluster_exchange_bindings{exchange="amq.topic",type="topic",vhost="/"} 1`, `rabbitmq_cluster_exchange_name{exchange="amq.direct",type="direct",vhost="other"} 1`,
+			`rabbitmq_cluster_exchange_bindings{exchange="amq.topic",type="topic",vhost="/"} 1`,
+			`rabbitmq_cluster_exchange_name{exchange="amq.direct",type="direct",vhost="other"} 1`,
 			`rabbitmq_cluster_vhost_status{vhost="/"} 1`,
 		}, nil},
 		{"family=connection_churn_metrics&family=auth_attempt_metrics&family=node_metrics&family=node_coarse_metrics&family=nothing", []string{
 			"rabbitmq_detailed_queues_created_total 2", "rabbitmq_detailed_auth_attempts_total", "rabbitmq_detailed_disk_space_available_bytes",
 		}, nil},
 		{"family=connection_coarse_metrics&family=connection_metrics&family=channel_metrics", []string{
-			`rabbitmq_detailed_connection_incoming_bytes_total{channel="`, `rabbitmq_detailed_connection_channels{channel="`, `rabbitmq_detailed_channel_prefetch{channel="`,
+			`rabbitmq_detailed_connection_incoming_bytes_total{channel="`,
+			`rabbitmq_detailed_connection_channels{channel="`,
+			`rabbitmq_detailed_channel_prefetch{channel="`,
 		}, nil},
 	} {
 		got := scrape(t, s, "/metrics/detailed?"+x.query)
@@ -136,7 +142,8 @@ func TestDetailed(t *testing.T) {
 func TestLinksAreCounted(t *testing.T) {
 	s := start(t)
 	for name, to := range map[string]string{"works": "amqp://", "fails": "amqp://127.0.0.1:1"} {
-		manage(t, s, "PUT", "/api/parameters/shovel/%2F/"+name, `{"value":{"src-uri":"amqp://","src-queue":"from","dest-uri":"`+to+`","dest-queue":"to"}}`)
+		manage(t, s, "PUT", "/api/parameters/shovel/%2F/"+name,
+			`{"value":{"src-uri":"amqp://","src-queue":"from","dest-uri":"`+to+`","dest-queue":"to"}}`)
 	}
 	running, failed := "\nrabbitmq_shovel_dynamic{status=\"running\"} 1\n", "\nrabbitmq_shovel_dynamic{status=\"terminated\"} 1\n"
 	for began := time.Now(); ; <-time.After(5 * time.Millisecond) {

@@ -18,7 +18,8 @@ func TestDataFilesArePrivate(t *testing.T) {
 	s.Stop()
 	files := 0
 	err := filepath.Walk(s.Data(), func(path string, info fs.FileInfo, err error) error {
-		if files++; err == nil && info.Mode().Perm()&0o027 != 0 {
+		files++
+		if err == nil && info.Mode().Perm()&0o027 != 0 {
 			t.Errorf("%s has mode %s", path, info.Mode())
 		}
 		return err

@@ -39,7 +39,11 @@ func run(t *testing.T, s *harness.Server, stdin string, args ...string) string {
 
 func client(t *testing.T, address string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(), kgo.RetryTimeout(5 * time.Second)}, opts...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(address),
+		kgo.AllowAutoTopicCreation(),
+		kgo.RetryTimeout(5 * time.Second),
+	}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,9 +62,12 @@ func TestKafkaLogins(t *testing.T) {
 	ctx := within(t)
 	login := scram.Auth{User: "app", Pass: "s3cret"}
 	for name, how := range map[string]sasl.Mechanism{
-		"plain": plain.Auth{User: "app", Pass: "s3cret"}.AsMechanism(), "scram-256": login.AsSha256Mechanism(), "scram-512": login.AsSha512Mechanism(),
+		"plain":     plain.Auth{User: "app", Pass: "s3cret"}.AsMechanism(),
+		"scram-256": login.AsSha256Mechanism(),
+		"scram-512": login.AsSha512Mechanism(),
 	} {
-		c := client(t, s.Kafka(), kgo.SASL(how), kgo.ConsumeTopics("app-"+name), kgo.ConsumerGroup("app-group-"+name), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		c := client(t, s.Kafka(), kgo.SASL(how), kgo.ConsumeTopics("app-"+name),
+			kgo.ConsumerGroup("app-group-"+name), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		if err := c.ProduceSync(ctx, &kgo.Record{Topic: "app-" + name, Value: []byte(name)}).FirstErr(); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -68,7 +75,8 @@ func TestKafkaLogins(t *testing.T) {
 		if err := fetched.Err(); err != nil || fetched.NumRecords() != 1 {
 			t.Errorf("%s: %d records, %v", name, fetched.NumRecords(), err)
 		}
-		if err := c.ProduceSync(ctx, &kgo.Record{Topic: "other", Value: []byte(name)}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		err := c.ProduceSync(ctx, &kgo.Record{Topic: "other", Value: []byte(name)}).FirstErr()
+		if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 			t.Errorf("%s: a produce elsewhere: %v", name, err)
 		}
 	}
@@ -89,7 +97,13 @@ func TestKafkaACLs(t *testing.T) {
 	admin := client(t, s.Kafka())
 	salted := pbkdf(t, "pw", "salt")
 	credentials := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	credentials.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "ann", Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: salted}}
+	credentials.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+		Name:           "ann",
+		Mechanism:      1,
+		Iterations:     4096,
+		Salt:           []byte("salt"),
+		SaltedPassword: salted,
+	}}
 	if resp, err := credentials.RequestWith(ctx, admin); err != nil || resp.Results[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
@@ -105,7 +119,8 @@ func TestKafkaACLs(t *testing.T) {
 			t.Fatal(resp, err)
 		}
 	}
-	ann := client(t, s.Kafka(), kgo.SASL(scram.Auth{User: "ann", Pass: "pw"}.AsSha256Mechanism()), kgo.ConsumeTopics("in"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	ann := client(t, s.Kafka(), kgo.SASL(scram.Auth{User: "ann", Pass: "pw"}.AsSha256Mechanism()),
+		kgo.ConsumeTopics("in"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err := ann.ProduceSync(ctx, &kgo.Record{Topic: "out", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Errorf("a produce that is allowed: %v", err)
 	}

@@ -164,7 +164,10 @@ var protocolSteps = []teamStep{
 	{"AMQP declares", func(_ context.Context, m *team, p string) error {
 		return m.amqp(func(c *amqp.Channel) error {
 			return errors.Join(c.ExchangeDeclare(p+"events", "fanout", true, false, false, false, nil),
-				failure(c.QueueDeclare(p+"work", true, false, false, false, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": p + "jobs"})))
+				failure(c.QueueDeclare(p+"work", true, false, false, false, amqp.Table{
+					"x-dead-letter-exchange":    "",
+					"x-dead-letter-routing-key": p + "jobs",
+				})))
 		})
 	}},
 	{"AMQP binds", func(_ context.Context, m *team, p string) error {
@@ -227,7 +230,10 @@ var amazonSteps = []teamStep{
 		return failure(sns.NewFromConfig(m.aws()).Publish(ctx, &sns.PublishInput{TopicArn: arn("sns", p+"news"), Message: new(mark)}))
 	}},
 	{"Kinesis creates", func(ctx context.Context, m *team, p string) error {
-		return failure(kinesis.NewFromConfig(m.aws()).CreateStream(ctx, &kinesis.CreateStreamInput{StreamName: new(p + "clicks"), ShardCount: new(int32(1))}))
+		return failure(kinesis.NewFromConfig(m.aws()).CreateStream(ctx, &kinesis.CreateStreamInput{
+			StreamName: new(p + "clicks"),
+			ShardCount: new(int32(1)),
+		}))
 	}},
 	{"Kinesis puts", func(ctx context.Context, m *team, p string) error {
 		in := &kinesis.PutRecordInput{StreamName: new(p + "clicks"), PartitionKey: new("k"), Data: []byte(mark)}
@@ -235,7 +241,11 @@ var amazonSteps = []teamStep{
 	}},
 	{"Kinesis gets", func(ctx context.Context, m *team, p string) error {
 		c := kinesis.NewFromConfig(m.aws())
-		at, err := c.GetShardIterator(ctx, &kinesis.GetShardIteratorInput{StreamName: new(p + "clicks"), ShardId: new("shardId-000000000000"), ShardIteratorType: "TRIM_HORIZON"})
+		at, err := c.GetShardIterator(ctx, &kinesis.GetShardIteratorInput{
+			StreamName:        new(p + "clicks"),
+			ShardId:           new("shardId-000000000000"),
+			ShardIteratorType: "TRIM_HORIZON",
+		})
 		if err != nil {
 			return err
 		}
@@ -298,7 +308,14 @@ func TestTeamGuide(t *testing.T) {
 			}
 		}
 	}
-	for noun, page := range map[string]string{"queue": "queues", "topic": "topics", "stream": "streams", "exchange": "exchanges", "sns": "exchanges", "group": "groups"} {
+	for noun, page := range map[string]string{
+		"queue":    "queues",
+		"topic":    "topics",
+		"stream":   "streams",
+		"exchange": "exchanges",
+		"sns":      "exchanges",
+		"group":    "groups",
+	} {
 		listed, errListed := shop.cli("", "%s list", noun)
 		shown, errShown := shop.http("GET", "/"+page, form, "")
 		for _, text := range []string{listed, shown} {

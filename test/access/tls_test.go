@@ -69,7 +69,8 @@ var sessions = map[string]func(s *harness.Server, config *tls.Config) (session, 
 			if err != nil {
 				return err
 			}
-			if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
+			_ = answer.Body.Close()
+			if answer.StatusCode != http.StatusOK {
 				return errors.New(answer.Status)
 			}
 			return nil
@@ -91,7 +92,8 @@ func keepBusy(ctx context.Context, stop <-chan struct{}, open func() (session, e
 			return err
 		}
 		err = errors.Join(fresh.request(ctx), lasting.request(ctx))
-		if fresh.close(); err != nil {
+		fresh.close()
+		if err != nil {
 			return err
 		}
 		select {

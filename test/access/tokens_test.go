@@ -29,7 +29,8 @@ func TestOAuthBearer(t *testing.T) {
 		fmt.Fprintf(w, `{"keys":[{"kty":"RSA","kid":"1","use":"sig","alg":"RS256","e":"AQAB","n":%q}]}`, encode(key.N.Bytes()))
 	}))
 	defer provider.Close()
-	s := harness.Start(t, "--kafka-oauth-jwks", provider.URL, "--kafka-oauth-issuer=idp", "--kafka-oauth-audience=polylog", "--kafka-oauth-user-claim=azp")
+	s := harness.Start(t, "--kafka-oauth-jwks", provider.URL, "--kafka-oauth-issuer=idp",
+		"--kafka-oauth-audience=polylog", "--kafka-oauth-user-claim=azp")
 	run(t, s, "", "permission", "allow", "billing", "write", "create", "--topic", "own")
 	header := encode([]byte(`{"alg":"RS256","kid":"1"}`))
 	holder := func(audience string) *kgo.Client {
@@ -63,7 +64,8 @@ func TestHTTPTokens(t *testing.T) {
 		r.Header.Set("Authorization", authorization)
 		answer, err := http.DefaultClient.Do(r)
 		check(t, err)
-		if _ = answer.Body.Close(); answer.StatusCode != want {
+		_ = answer.Body.Close()
+		if answer.StatusCode != want {
 			t.Errorf("%s %s: %s, want %d", method, path, answer.Status, want)
 		}
 	}

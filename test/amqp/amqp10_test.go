@@ -60,7 +60,8 @@ func (s *session10) accept(queue string, bodies ...string) {
 	s.check(err)
 	for _, want := range bodies {
 		m, err := receiver.Receive(s.ctx, nil)
-		if s.check(err); string(m.GetData()) != want {
+		s.check(err)
+		if string(m.GetData()) != want {
 			s.t.Fatalf("received %.20q, want %.20q", m.GetData(), want)
 		}
 		s.check(receiver.AcceptMessage(s.ctx, m))
@@ -150,7 +151,8 @@ func awaitEmpty(t *testing.T, s *harness.Server, queue string) {
 		}
 		defer response.Body.Close()
 		var q struct{ Ready, Unacked int }
-		if err = json.NewDecoder(response.Body).Decode(&q); err == nil && (response.StatusCode != http.StatusOK || q.Ready+q.Unacked > 0) {
+		err = json.NewDecoder(response.Body).Decode(&q)
+		if err == nil && (response.StatusCode != http.StatusOK || q.Ready+q.Unacked > 0) {
 			err = fmt.Errorf("queue %s: %s %+v", queue, response.Status, q)
 		}
 		return err

@@ -268,7 +268,8 @@ func TestDeadLettersAndRetry(t *testing.T) {
 		t.Fatal(err)
 	}
 	grave := consume(t, ch, "grave", 1)
-	if d = next(t, work); !d.Redelivered {
+	d = next(t, work)
+	if !d.Redelivered {
 		t.Error("the message is not marked as redelivered")
 	}
 	if err := d.Reject(false); err != nil {

@@ -44,7 +44,8 @@ func TestBlockedWhileTheDiskIsFull(t *testing.T) {
 				t.Fatal("the disk is full and nobody notices")
 			}
 		case b := <-news:
-			if waiting = c; !b.Active || b.Reason != "low on disk" {
+			waiting = c
+			if !b.Active || b.Reason != "low on disk" {
 				t.Fatalf("told %+v", b)
 			}
 		}

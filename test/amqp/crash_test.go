@@ -135,7 +135,8 @@ func (l *ledger) undertaker(c *amqp.Connection) {
 		if l.dead[n] > 0 && !d.Redelivered {
 			l.unmarked = append(l.unmarked, n)
 		}
-		if l.dead[n]++; !rejected(n) {
+		l.dead[n]++
+		if !rejected(n) {
 			l.astray = append(l.astray, n)
 		}
 		return d.Ack(false)
@@ -222,7 +223,11 @@ func (l *ledger) report(t *testing.T) {
 			twice++
 		}
 	}
-	for what, list := range map[string][]int{"again without saying so": l.unmarked, "too early": l.early, "as dead letters that nobody rejected": l.astray} {
+	for what, list := range map[string][]int{
+		"again without saying so":              l.unmarked,
+		"too early":                            l.early,
+		"as dead letters that nobody rejected": l.astray,
+	} {
 		if len(list) > 0 {
 			t.Errorf("%d deliveries came %s, the first of message %d", len(list), what, list[0])
 		}

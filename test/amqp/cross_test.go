@@ -99,7 +99,8 @@ func TestKafkaTopicDrainedByWorkers(t *testing.T) {
 	read(t, group, n)
 	for q := (amqp.Queue{}); q.Messages < n/10; {
 		var err error
-		if q, err = ch.QueueDeclarePassive("dead", true, false, false, false, nil); err != nil || ctx.Err() != nil {
+		q, err = ch.QueueDeclarePassive("dead", true, false, false, false, nil)
+		if err != nil || ctx.Err() != nil {
 			t.Fatalf("%d dead letters, %v", q.Messages, err)
 		}
 	}

@@ -18,7 +18,10 @@ func TestShovelLosesNothing(t *testing.T) {
 	publish(t, ch, "work", bodies(messages)...)
 	declare(t, channel(t, dial(t, to)), "work", nil)
 	// The small prefetch makes the transfer take seconds, which leaves time for the kills.
-	set := []string{"shovel", "set", "drain", "src-uri=" + from.AMQP(), "src-queue=work", "src-prefetch-count=20", "reconnect-delay=0.1", "dest-uri=amqp://", "dest-queue=work"}
+	set := []string{
+		"shovel", "set", "drain", "src-uri=" + from.AMQP(), "src-queue=work",
+		"src-prefetch-count=20", "reconnect-delay=0.1", "dest-uri=amqp://", "dest-queue=work",
+	}
 	if _, errs, code := to.CLI("", set...); code != 0 {
 		t.Fatal(errs)
 	}

@@ -137,8 +137,10 @@ func shovels(t *testing.T, p *pki.Authority, s *harness.Server) {
 	declare(t, ch, "there", nil)
 	declare(t, ch, "here", nil)
 	publish(t, ch, "there", "x")
-	uri := "amqps://" + s.Address("amqps") + "?auth_mechanism=external&cacertfile=" + p.Path("ca") + "&certfile=" + p.Path("guest") + "&keyfile=" + p.Path("guest-key")
-	if _, errs, code := s.CLI("", "shovel", "set", "secure", "src-uri="+uri, "src-queue=there", "dest-uri=amqp://", "dest-queue=here"); code != 0 {
+	uri := "amqps://" + s.Address("amqps") + "?auth_mechanism=external&cacertfile=" + p.Path("ca") +
+		"&certfile=" + p.Path("guest") + "&keyfile=" + p.Path("guest-key")
+	_, errs, code := s.CLI("", "shovel", "set", "secure", "src-uri="+uri, "src-queue=there", "dest-uri=amqp://", "dest-queue=here")
+	if code != 0 {
 		t.Fatal(errs)
 	}
 	if d := next(t, consume(t, ch, "here", 1)); string(d.Body) != "x" {

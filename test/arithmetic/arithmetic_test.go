@@ -138,7 +138,8 @@ func agree(t *types.Type, ours, theirs string, tolerance float64) bool {
 		}
 	}
 	allowed := new(big.Rat).SetFloat64(tolerance)
-	if allowed.Abs(allowed.Mul(allowed, y)); t.Kind == types.Decimal && tolerance > 0 {
+	allowed.Abs(allowed.Mul(allowed, y))
+	if t.Kind == types.Decimal && tolerance > 0 {
 		allowed.Add(allowed, new(big.Rat).SetFrac(big.NewInt(5), types.Pow10(t.Scale+1)))
 	}
 	return x.Abs(x.Sub(x, y)).Cmp(allowed) <= 0

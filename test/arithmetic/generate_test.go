@@ -70,7 +70,8 @@ func (g generator) row() string {
 		g.pick(fmt.Sprint(g.NormFloat64()*100), integer()+".5", "1e19"),
 	}
 	for i := 1; i < len(fields); i++ {
-		if fields[i] = g.pick("", " ") + fields[i]; g.IntN(12) == 0 {
+		fields[i] = g.pick("", " ") + fields[i]
+		if g.IntN(12) == 0 {
 			fields[i] = ""
 		}
 	}

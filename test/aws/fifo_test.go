@@ -66,7 +66,8 @@ func TestFIFO(t *testing.T) {
 	if err != nil || bodies(one.Messages) != "a0 a1" || *one.Messages[0].MessageId != *first.MessageId {
 		t.Fatalf("first received: %v, %v", one, err)
 	}
-	if a := one.Messages[0].Attributes; a["MessageGroupId"] != "a" || a["SequenceNumber"] != *first.SequenceNumber || len(a["MessageDeduplicationId"]) != 64 {
+	a := one.Messages[0].Attributes
+	if a["MessageGroupId"] != "a" || a["SequenceNumber"] != *first.SequenceNumber || len(a["MessageDeduplicationId"]) != 64 {
 		t.Errorf("attributes: %v", a)
 	}
 	b := receive(t, c, queue, 600, 0)

@@ -127,7 +127,8 @@ func TestStreamAsQueue(t *testing.T) {
 	}
 	ofStream, err := c.ListTagsForStream(t.Context(), &kinesis.ListTagsForStreamInput{StreamName: name})
 	ofQueue, other := q.ListQueueTags(t.Context(), &sqs.ListQueueTagsInput{QueueUrl: name})
-	if err != nil || other != nil || len(ofStream.Tags) != 2 || *ofStream.Tags[0].Value != "stream" || fmt.Sprint(ofQueue.Tags) != "map[a:queue b:queue]" {
+	if err != nil || other != nil || len(ofStream.Tags) != 2 ||
+		*ofStream.Tags[0].Value != "stream" || fmt.Sprint(ofQueue.Tags) != "map[a:queue b:queue]" {
 		t.Errorf("%+v, %v; %+v, %v", ofStream, err, ofQueue, other)
 	}
 	send(t, q, *name, "job")
@@ -150,14 +151,20 @@ func TestSubscribeToShard(t *testing.T) {
 	h2.Protocols.SetUnencryptedHTTP2(true)
 	defer h2.CloseIdleConnections()
 	out, err := c.SubscribeToShard(t.Context(), &kinesis.SubscribeToShardInput{
-		ConsumerARN: registered.Consumer.ConsumerARN, ShardId: new("shardId-000000000000"), StartingPosition: &types.StartingPosition{Type: "LATEST"},
+		ConsumerARN:      registered.Consumer.ConsumerARN,
+		ShardId:          new("shardId-000000000000"),
+		StartingPosition: &types.StartingPosition{Type: "LATEST"},
 	}, func(o *kinesis.Options) { o.HTTPClient = harness.AWSTransport{RoundTripper: h2} })
 	if err != nil {
 		t.Fatal(err)
 	}
 	var want, got []string
 	for i := range 20 {
-		put, err := c.PutRecord(t.Context(), &kinesis.PutRecordInput{StreamName: new(streams.Name), PartitionKey: new("k"), Data: []byte(strconv.Itoa(i))})
+		put, err := c.PutRecord(t.Context(), &kinesis.PutRecordInput{
+			StreamName:   new(streams.Name),
+			PartitionKey: new("k"),
+			Data:         []byte(strconv.Itoa(i)),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,7 +178,8 @@ func TestSubscribeToShard(t *testing.T) {
 			got = append(got, *r.SequenceNumber+string(r.Data))
 		}
 	}
-	if err := out.GetStream().Close(); err != nil || !slices.Equal(got, want) || len(last.ChildShards) != 2 || last.ContinuationSequenceNumber != nil {
+	if err := out.GetStream().Close(); err != nil || !slices.Equal(got, want) ||
+		len(last.ChildShards) != 2 || last.ContinuationSequenceNumber != nil {
 		t.Errorf("%d of %d records, and at last %+v: %v", len(got), len(want), last, err)
 	}
 }

@@ -38,7 +38,11 @@ func applicationOf(t *testing.T, s *harness.Server, key string) *application {
 	o.Credentials = aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 		return aws.Credentials{AccessKeyID: key, SecretAccessKey: key}, nil
 	})
-	return &application{t, sqs.New(o), sns.New(sns.Options{BaseEndpoint: o.BaseEndpoint, Region: o.Region, HTTPClient: o.HTTPClient, Credentials: o.Credentials})}
+	return &application{
+		t,
+		sqs.New(o),
+		sns.New(sns.Options{BaseEndpoint: o.BaseEndpoint, Region: o.Region, HTTPClient: o.HTTPClient, Credentials: o.Credentials}),
+	}
 }
 
 func (a *application) topic(name string) *string {
@@ -50,7 +54,12 @@ func (a *application) topic(name string) *string {
 // subscribe subscribes a queue with raw delivery, and with a dead-letter queue unless that is "".
 func (a *application) subscribe(topic *string, queue, letters string) string {
 	a.t.Helper()
-	in := &sns.SubscribeInput{TopicArn: topic, Protocol: new("sqs"), Endpoint: new(queueARN + queue), Attributes: map[string]string{"RawMessageDelivery": "true"}}
+	in := &sns.SubscribeInput{
+		TopicArn:   topic,
+		Protocol:   new("sqs"),
+		Endpoint:   new(queueARN + queue),
+		Attributes: map[string]string{"RawMessageDelivery": "true"},
+	}
 	if letters != "" {
 		in.Attributes["RedrivePolicy"] = `{"deadLetterTargetArn":"` + queueARN + letters + `"}`
 	}
@@ -83,7 +92,10 @@ func (a *application) gets(queue string, want ...string) {
 // counts compares the numbers of a queue's visible, invisible and delayed messages.
 func (a *application) counts(queue, want string) {
 	a.t.Helper()
-	all := must(a.queues.GetQueueAttributes(a.t.Context(), &sqs.GetQueueAttributesInput{QueueUrl: &queue, AttributeNames: []types.QueueAttributeName{"All"}}))(a.t).Attributes
+	all := must(a.queues.GetQueueAttributes(a.t.Context(), &sqs.GetQueueAttributesInput{
+		QueueUrl:       &queue,
+		AttributeNames: []types.QueueAttributeName{"All"},
+	}))(a.t).Attributes
 	const name = "ApproximateNumberOfMessages"
 	if got := all[name] + " " + all[name+"NotVisible"] + " " + all[name+"Delayed"]; got != want {
 		a.t.Errorf("%s counts %s, want %s", queue, got, want)
@@ -95,7 +107,10 @@ func (a *application) counts(queue, want string) {
 func (a *application) supersede(queue string) (handles []*string) {
 	a.t.Helper()
 	for _, m := range receive(a.t, a.queues, queue, 600, 5) {
-		must(a.queues.ChangeMessageVisibility(a.t.Context(), &sqs.ChangeMessageVisibilityInput{QueueUrl: &queue, ReceiptHandle: m.ReceiptHandle}))(a.t)
+		must(a.queues.ChangeMessageVisibility(a.t.Context(), &sqs.ChangeMessageVisibilityInput{
+			QueueUrl:      &queue,
+			ReceiptHandle: m.ReceiptHandle,
+		}))(a.t)
 		handles = append(handles, m.ReceiptHandle)
 	}
 	if again := receive(a.t, a.queues, queue, 600, 5); len(again) != len(handles) || len(again) == 0 {
@@ -185,7 +200,10 @@ func TestRaisedDelayAppliesToVisibleMessages(t *testing.T) {
 	s := harness.Start(t)
 	a := applicationOf(t, s, "any")
 	setDelay := func(queue, seconds string) {
-		must(a.queues.SetQueueAttributes(t.Context(), &sqs.SetQueueAttributesInput{QueueUrl: &queue, Attributes: map[string]string{"DelaySeconds": seconds}}))(t)
+		must(a.queues.SetQueueAttributes(t.Context(), &sqs.SetQueueAttributesInput{
+			QueueUrl:   &queue,
+			Attributes: map[string]string{"DelaySeconds": seconds},
+		}))(t)
 	}
 	standard := create(t, a.queues, "q", nil)
 	fifo := create(t, a.queues, "q.fifo", map[string]string{"FifoQueue": "true", "ContentBasedDeduplication": "true"})
@@ -215,13 +233,15 @@ func TestSubscriptionOutlivesItsQueue(t *testing.T) {
 
 	a.publish(topic, "one")
 	out, _, code := s.CLI("", "check", "losses")
-	if has(t, out, `"news"`, `"early"`, "does not exist"); code == 0 {
+	has(t, out, `"news"`, `"early"`, "does not exist")
+	if code == 0 {
 		t.Error("the check passes")
 	}
 	has(t, cli(t, s, "", "sns", "describe", "news"), "1 meant for a missing queue", "its messages are dropped")
 	create(t, a.queues, "early", nil)
 	out, _, code = s.CLI("", "check", "losses")
-	if has(t, out, "has dropped 1 (while a subscription had no queue)"); code == 0 {
+	has(t, out, "has dropped 1 (while a subscription had no queue)")
+	if code == 0 {
 		t.Error("the check forgets the loss once the queue exists")
 	}
 	cli(t, s, "", "queue", "delete", "guarded")
@@ -301,7 +321,10 @@ func TestCreateTopicComparesOnlyTheNamedTags(t *testing.T) {
 		return &sns.CreateTopicInput{Name: new("t"), Tags: []snstypes.Tag{{Key: new("a"), Value: &value}}}
 	}
 	topic := must(a.topics.CreateTopic(t.Context(), tagged("1")))(t).TopicArn
-	must(a.topics.TagResource(t.Context(), &sns.TagResourceInput{ResourceArn: topic, Tags: []snstypes.Tag{{Key: new("b"), Value: new("2")}}}))(t)
+	must(a.topics.TagResource(t.Context(), &sns.TagResourceInput{
+		ResourceArn: topic,
+		Tags:        []snstypes.Tag{{Key: new("b"), Value: new("2")}},
+	}))(t)
 	must(a.topics.CreateTopic(t.Context(), tagged("1")))(t)
 	if code := codeOf(a.topics.CreateTopic(t.Context(), tagged("other"))); code != "InvalidParameter" {
 		t.Errorf("with another value: %q", code)
@@ -317,7 +340,12 @@ func TestRepeatGetsTheOriginalsAnswer(t *testing.T) {
 	a := applicationOf(t, s, "any")
 	topic := a.topic("t.fifo")
 	publish := func(id string) string {
-		out := must(a.topics.Publish(t.Context(), &sns.PublishInput{TopicArn: topic, Message: &id, MessageGroupId: new("g"), MessageDeduplicationId: &id}))(t)
+		out := must(a.topics.Publish(t.Context(), &sns.PublishInput{
+			TopicArn:               topic,
+			Message:                &id,
+			MessageGroupId:         new("g"),
+			MessageDeduplicationId: &id,
+		}))(t)
 		return *out.SequenceNumber + " " + *out.MessageId
 	}
 	first := publish("first")
@@ -329,8 +357,16 @@ func TestRepeatGetsTheOriginalsAnswer(t *testing.T) {
 	if again := publish("first"); again != first || second <= first {
 		t.Errorf("the answers are %s, %s and, for the first's repeat, %s", first, second, again)
 	}
-	entry := snstypes.PublishBatchRequestEntry{Id: new("e"), Message: new("other"), MessageGroupId: new("g"), MessageDeduplicationId: new("second")}
-	batch := must(a.topics.PublishBatch(t.Context(), &sns.PublishBatchInput{TopicArn: topic, PublishBatchRequestEntries: []snstypes.PublishBatchRequestEntry{entry}}))(t)
+	entry := snstypes.PublishBatchRequestEntry{
+		Id:                     new("e"),
+		Message:                new("other"),
+		MessageGroupId:         new("g"),
+		MessageDeduplicationId: new("second"),
+	}
+	batch := must(a.topics.PublishBatch(t.Context(), &sns.PublishBatchInput{
+		TopicArn:                   topic,
+		PublishBatchRequestEntries: []snstypes.PublishBatchRequestEntry{entry},
+	}))(t)
 	if ok := batch.Successful; len(ok) != 1 || *ok[0].SequenceNumber+" "+*ok[0].MessageId != second {
 		t.Errorf("a repeat in a batch gets %v, want %s", ok, second)
 	}
@@ -367,29 +403,50 @@ func (a *application) doubtfulMessages() []doubtfulRequest {
 		}},
 		{"whole PublishBatch", "ParameterValueInvalid", func() string {
 			empty := map[string]snstypes.MessageAttributeValue{"a": {DataType: new("String"), StringValue: new("")}}
-			return codeOf(a.topics.PublishBatch(ctx, &sns.PublishBatchInput{TopicArn: topic, PublishBatchRequestEntries: []snstypes.PublishBatchRequestEntry{
-				{Id: new("good"), Message: new("m")}, {Id: new("bad"), Message: new("m"), MessageAttributes: empty},
-			}}))
+			return codeOf(a.topics.PublishBatch(ctx, &sns.PublishBatchInput{
+				TopicArn: topic,
+				PublishBatchRequestEntries: []snstypes.PublishBatchRequestEntry{
+					{Id: new("good"), Message: new("m")}, {Id: new("bad"), Message: new("m"), MessageAttributes: empty},
+				},
+			}))
 		}},
 	}
 }
 
 func (a *application) doubtfulProtections() []doubtfulRequest {
 	ctx, o := a.t.Context(), a.queues.Options()
-	streams := kinesis.New(kinesis.Options{BaseEndpoint: o.BaseEndpoint, Region: o.Region, HTTPClient: o.HTTPClient, Credentials: o.Credentials})
+	streams := kinesis.New(kinesis.Options{
+		BaseEndpoint: o.BaseEndpoint,
+		Region:       o.Region,
+		HTTPClient:   o.HTTPClient,
+		Credentials:  o.Credentials,
+	})
 	must(streams.CreateStream(ctx, &kinesis.CreateStreamInput{StreamName: new("stream"), ShardCount: new(int32(1))}))(a.t)
 	return []doubtfulRequest{
 		{`service=sqs detail="encryption`, "InvalidAttributeValue", func() string {
-			return codeOf(a.queues.CreateQueue(ctx, &sqs.CreateQueueInput{QueueName: new("secret"), Attributes: map[string]string{"SqsManagedSseEnabled": "true"}}))
+			return codeOf(a.queues.CreateQueue(ctx, &sqs.CreateQueueInput{
+				QueueName:  new("secret"),
+				Attributes: map[string]string{"SqsManagedSseEnabled": "true"},
+			}))
 		}},
 		{`service=sqs detail="a resource policy`, "InvalidAttributeValue", func() string {
-			return codeOf(a.queues.SetQueueAttributes(ctx, &sqs.SetQueueAttributesInput{QueueUrl: new("q"), Attributes: map[string]string{"Policy": "{}"}}))
+			return codeOf(a.queues.SetQueueAttributes(ctx, &sqs.SetQueueAttributesInput{
+				QueueUrl:   new("q"),
+				Attributes: map[string]string{"Policy": "{}"},
+			}))
 		}},
 		{`service=sns detail="encryption`, "InvalidParameter", func() string {
-			return codeOf(a.topics.CreateTopic(ctx, &sns.CreateTopicInput{Name: new("secret"), Attributes: map[string]string{"KmsMasterKeyId": "key"}}))
+			return codeOf(a.topics.CreateTopic(ctx, &sns.CreateTopicInput{
+				Name:       new("secret"),
+				Attributes: map[string]string{"KmsMasterKeyId": "key"},
+			}))
 		}},
 		{`service=kinesis detail="encryption`, "InvalidArgumentException", func() string {
-			return codeOf(streams.StartStreamEncryption(ctx, &kinesis.StartStreamEncryptionInput{StreamName: new("stream"), EncryptionType: "KMS", KeyId: new("key")}))
+			return codeOf(streams.StartStreamEncryption(ctx, &kinesis.StartStreamEncryptionInput{
+				StreamName:     new("stream"),
+				EncryptionType: "KMS",
+				KeyId:          new("key"),
+			}))
 		}},
 		{`service=dynamodb detail="encryption`, "Bad Request", func() string {
 			return a.dynamoDB("CreateTable", `{"TableName":"secret","BillingMode":"PAY_PER_REQUEST","SSESpecification":{"Enabled":true},`+

@@ -60,7 +60,8 @@ func TestOvertakenRetryIsReported(t *testing.T) {
 	})
 	for _, name := range []string{"large", "news.fifo"} {
 		out, _, code := s.CLI("", "check", "losses", name)
-		if has(t, out, `"news.fifo" in vhost "/"`, "may differ in their order"); code == 0 {
+		has(t, out, `"news.fifo" in vhost "/"`, "may differ in their order")
+		if code == 0 {
 			t.Error("the check passes")
 		}
 		s.Kill()

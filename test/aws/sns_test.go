@@ -22,11 +22,20 @@ func TestPublishOverCrashes(t *testing.T) {
 	s := harness.Start(t)
 	c := client(s)
 	o := c.Options()
-	topics := sns.New(sns.Options{BaseEndpoint: o.BaseEndpoint, Region: o.Region, HTTPClient: o.HTTPClient, Credentials: o.Credentials, Retryer: aws.NopRetryer{}})
+	topics := sns.New(sns.Options{
+		BaseEndpoint: o.BaseEndpoint,
+		Region:       o.Region,
+		HTTPClient:   o.HTTPClient,
+		Credentials:  o.Credentials,
+		Retryer:      aws.NopRetryer{},
+	})
 	topic := must(topics.CreateTopic(t.Context(), &sns.CreateTopicInput{
 		Name: new("events.fifo"), Attributes: map[string]string{"FifoTopic": "true", "ContentBasedDeduplication": "true"},
 	}))(t).TopicArn
-	must(topics.TagResource(t.Context(), &sns.TagResourceInput{ResourceArn: topic, Tags: []snstypes.Tag{{Key: new("team"), Value: new("billing")}}}))(t)
+	must(topics.TagResource(t.Context(), &sns.TagResourceInput{
+		ResourceArn: topic,
+		Tags:        []snstypes.Tag{{Key: new("team"), Value: new("billing")}},
+	}))(t)
 	for _, name := range []string{"raw.fifo", "wrapped.fifo", "even.fifo"} {
 		create(t, c, name, map[string]string{"FifoQueue": "true"})
 		subscription := must(topics.Subscribe(t.Context(), &sns.SubscribeInput{
@@ -78,7 +87,8 @@ func TestPublishOverCrashes(t *testing.T) {
 			t.Errorf("%s has %q after message %d", queue, got, acknowledged)
 		}
 	}
-	if tags := must(topics.ListTagsForResource(t.Context(), &sns.ListTagsForResourceInput{ResourceArn: topic}))(t).Tags; len(tags) != 1 || *tags[0].Value != "billing" {
+	tags := must(topics.ListTagsForResource(t.Context(), &sns.ListTagsForResourceInput{ResourceArn: topic}))(t).Tags
+	if len(tags) != 1 || *tags[0].Value != "billing" {
 		t.Errorf("the tags are %v", tags)
 	}
 }

@@ -97,7 +97,10 @@ func TestOverCrashes(t *testing.T) {
 			delete(left, *m.Body)
 		}
 	}
-	a, err := c.GetQueueAttributes(t.Context(), &sqs.GetQueueAttributesInput{QueueUrl: &queue, AttributeNames: []types.QueueAttributeName{"All"}})
+	a, err := c.GetQueueAttributes(t.Context(), &sqs.GetQueueAttributesInput{
+		QueueUrl:       &queue,
+		AttributeNames: []types.QueueAttributeName{"All"},
+	})
 	if err != nil || a.Attributes["VisibilityTimeout"] != "77" || a.Attributes["ApproximateNumberOfMessagesNotVisible"] != "30" {
 		t.Errorf("%v, %v", a, err)
 	}
@@ -108,7 +111,10 @@ func TestDeadLetters(t *testing.T) {
 	c := client(harness.Start(t))
 	dead := create(t, c, "dead", map[string]string{"VisibilityTimeout": "0"})
 	const arn = "arn:aws:sqs:eu-west-1:000000000000:dead"
-	queue := create(t, c, "jobs", map[string]string{"VisibilityTimeout": "0", "RedrivePolicy": `{"deadLetterTargetArn":"` + arn + `","maxReceiveCount":2}`})
+	queue := create(t, c, "jobs", map[string]string{
+		"VisibilityTimeout": "0",
+		"RedrivePolicy":     `{"deadLetterTargetArn":"` + arn + `","maxReceiveCount":2}`,
+	})
 	send(t, c, queue, "poison")
 	for range 2 {
 		if got := receive(t, c, queue, 0, 5); len(got) != 1 {
@@ -119,7 +125,8 @@ func TestDeadLetters(t *testing.T) {
 		t.Error("received once too often")
 	}
 	got := receive(t, c, dead, 0, 5)
-	if len(got) != 1 || *got[0].Body != "poison" || got[0].Attributes["DeadLetterQueueSourceArn"] != "arn:aws:sqs:eu-west-1:000000000000:jobs" {
+	if len(got) != 1 || *got[0].Body != "poison" ||
+		got[0].Attributes["DeadLetterQueueSourceArn"] != "arn:aws:sqs:eu-west-1:000000000000:jobs" {
 		t.Fatalf("dead letters: %v", got)
 	}
 	id := *got[0].MessageId
@@ -138,7 +145,8 @@ func TestDeadLetters(t *testing.T) {
 	for err == nil && len(tasks.Results) == 1 && *tasks.Results[0].Status == "RUNNING" {
 		tasks, err = c.ListMessageMoveTasks(ctx, list)
 	}
-	if err != nil || len(tasks.Results) != 1 || *tasks.Results[0].Status != "COMPLETED" || tasks.Results[0].ApproximateNumberOfMessagesMoved != 1 {
+	if err != nil || len(tasks.Results) != 1 || *tasks.Results[0].Status != "COMPLETED" ||
+		tasks.Results[0].ApproximateNumberOfMessagesMoved != 1 {
 		t.Errorf("%v, %v", tasks, err)
 	}
 }

@@ -101,7 +101,11 @@ func TestVisibilityBatch(t *testing.T) {
 	for body, seconds := range map[string]int32{"soon": 1, "late": 900} {
 		send(t, c, queue, body)
 		m := receive(t, c, queue, 600, 20)[0]
-		entries = append(entries, types.ChangeMessageVisibilityBatchRequestEntry{Id: m.Body, ReceiptHandle: m.ReceiptHandle, VisibilityTimeout: seconds})
+		entries = append(entries, types.ChangeMessageVisibilityBatchRequestEntry{
+			Id:                m.Body,
+			ReceiptHandle:     m.ReceiptHandle,
+			VisibilityTimeout: seconds,
+		})
 	}
 	out, err := c.ChangeMessageVisibilityBatch(t.Context(), &sqs.ChangeMessageVisibilityBatchInput{QueueUrl: &queue, Entries: entries})
 	if err != nil || len(out.Successful) != 2 || len(out.Failed) != 1 || *out.Failed[0].Id != "bad" {

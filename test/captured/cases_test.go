@@ -68,9 +68,10 @@ INSERT INTO links VALUES (1, '2020-01-01 00:00:00.000001'), (1, '2020-01-01 00:0
 			`8||true|-2|9007199254740993|0.5|12.50|Af8=|1969-12-31|01:02:03.456|1969-12-31T23:59:59.999|["a",null,"b c"]|[1]|calm|` + w.answer(w.shop, "SELECT body FROM kinds")[0],
 		})
 	}
-	w.contains("the columns", columnsOf(w.run("DESCRIBE in_json")), "ID INTEGER key, CODE STRING key, OK BOOLEAN value, SMALL INTEGER value, BIG BIGINT value, "+
-		"RATIO DOUBLE value, PRICE DECIMAL(6, 2) value, RAW BYTES value, BORN DATE value, OPENS TIME value, SEEN TIMESTAMP value, TAGS ARRAY<STRING> value, "+
-		"DOC STRING value, Mood STRING value, BODY STRING value")
+	w.contains("the columns", columnsOf(w.run("DESCRIBE in_json")),
+		"ID INTEGER key, CODE STRING key, OK BOOLEAN value, SMALL INTEGER value, BIG BIGINT value, "+
+			"RATIO DOUBLE value, PRICE DECIMAL(6, 2) value, RAW BYTES value, BORN DATE value, OPENS TIME value, SEEN TIMESTAMP value, TAGS ARRAY<STRING> value, "+
+			"DOC STRING value, Mood STRING value, BODY STRING value")
 
 	created := w.run("CREATE TABLE links FROM CONNECTOR shop TABLE 'public.links'")
 	w.contains("the warnings", fmt.Sprint(created.Warnings), "key column B is a STRING")
@@ -127,7 +128,8 @@ func changedTypes(w *world) {
 	w.run(captureNotes + "; CREATE TABLE doubled AS SELECT id, 2 * n AS twice FROM notes; FLUSH doubled")
 	before := w.written("NOTES")
 	w.change("ALTER TABLE notes ALTER n TYPE float8")
-	if w.mirrors("notes", "id, n, body"); w.written("NOTES") != before {
+	w.mirrors("notes", "id, n, body")
+	if w.written("NOTES") != before {
 		w.Errorf("a snapshot of equal rows has written %d records", w.written("NOTES")-before)
 	}
 	w.change("UPDATE notes SET n = 1.5 WHERE id = 1")
@@ -155,12 +157,18 @@ func changedTypes(w *world) {
 
 // sourceSettings has settings that shape the topics, and not the feed. Only a column filter applies to both.
 func sourceSettings(w *world) {
-	w.startSource("snapshot.mode=no_data", "skipped.operations=u,d,t", "column.exclude.list=public.notes.n", "message.key.columns=public.notes:body",
-		"transforms=route", "transforms.route.type=org.apache.kafka.connect.transforms.RegexRouter", "transforms.route.regex=.*", "transforms.route.replacement=events")
+	w.startSource("snapshot.mode=no_data", "skipped.operations=u,d,t",
+		"column.exclude.list=public.notes.n", "message.key.columns=public.notes:body",
+		"transforms=route", "transforms.route.type=org.apache.kafka.connect.transforms.RegexRouter",
+		"transforms.route.regex=.*", "transforms.route.replacement=events")
 	w.run(captureNotes)
 	w.mirrors("notes", "id, body")
 	w.contains("the columns", columnsOf(w.run("DESCRIBE notes"))+".", "ID INTEGER key, BODY STRING value.")
-	for _, change := range []string{"UPDATE notes SET id = 3 WHERE id = 1", "DELETE FROM notes WHERE id = 2", "TRUNCATE notes; INSERT INTO notes VALUES (4, 4, '')"} {
+	for _, change := range []string{
+		"UPDATE notes SET id = 3 WHERE id = 1",
+		"DELETE FROM notes WHERE id = 2",
+		"TRUNCATE notes; INSERT INTO notes VALUES (4, 4, '')",
+	} {
 		w.change(change)
 		w.mirrors("notes", "id, body")
 	}
@@ -239,7 +247,8 @@ func onlyWriter(w *world) {
 		w.broker.Metadata.Topic("NOTES").Partitions[0].Forward(a)
 	})
 	w.contains("a producer", fmt.Sprint(err), refusal)
-	w.startSource("transforms=route", "transforms.route.type=org.apache.kafka.connect.transforms.RegexRouter", "transforms.route.regex=.*", "transforms.route.replacement=NOTES")
+	w.startSource("transforms=route", "transforms.route.type=org.apache.kafka.connect.transforms.RegexRouter",
+		"transforms.route.regex=.*", "transforms.route.replacement=NOTES")
 	w.change("UPDATE notes SET n = 3")
 	w.refuses("FLUSH notes", refusal)
 
@@ -317,7 +326,12 @@ func exportAndImport(w *world) {
 	w.run(captureNotes + " WITH (FORMAT='AVRO'); CREATE TABLE counts AS SELECT id, n FROM notes; FLUSH counts")
 	exported, err := w.engine.Export("")
 	w.check(err)
-	w.contains("the export", exported[0].Statement, "CREATE TABLE NOTES (ID INTEGER PRIMARY KEY, N INTEGER, BODY STRING)", "FROM CONNECTOR `shop` TABLE 'public.notes';")
+	w.contains(
+		"the export",
+		exported[0].Statement,
+		"CREATE TABLE NOTES (ID INTEGER PRIMARY KEY, N INTEGER, BODY STRING)",
+		"FROM CONNECTOR `shop` TABLE 'public.notes';",
+	)
 
 	w.fs = vfs.NewMem()
 	w.restart()

@@ -35,7 +35,8 @@ func (s *shop) write() string {
 	case n < 16:
 		return fmt.Sprint("DELETE FROM trips WHERE id = ", trip)
 	case n < 19:
-		return fmt.Sprintf("INSERT INTO riders VALUES (%d, %s) ON CONFLICT (id) DO UPDATE SET name = excluded.name", rider, s.oneOf("'ann'", "'bo'", "'é'", "NULL"))
+		return fmt.Sprintf("INSERT INTO riders VALUES (%d, %s) ON CONFLICT (id) DO UPDATE SET name = excluded.name",
+			rider, s.oneOf("'ann'", "'bo'", "'é'", "NULL"))
 	case n < 23:
 		return fmt.Sprintf("INSERT INTO passes VALUES (coalesce(%s, 'west'), %d, %d) ON CONFLICT (rider, zone) DO UPDATE SET rebate = excluded.rebate",
 			zone, rider, s.IntN(riderIDs))

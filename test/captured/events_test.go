@@ -111,7 +111,8 @@ func tableOverEvents(w *world) {
 		{"future", "shop.public.future", ", PARTITIONS=1", "retention keeps"},
 	} {
 		got := w.run(fmt.Sprintf(declare, c.table, c.topic, c.with)).Warnings
-		if w.contains(c.table, fmt.Sprint(got), c.want, "FROM CONNECTOR"); len(got) != 1 {
+		w.contains(c.table, fmt.Sprint(got), c.want, "FROM CONNECTOR")
+		if len(got) != 1 {
 			w.Errorf("%s has %d warnings", c.table, len(got))
 		}
 	}
@@ -158,7 +159,10 @@ func tableCreatedAgain(w *world) {
 	w.copied("totals", "*", "a|1")
 	w.awaitProblem("totals", "")
 
-	for _, c := range []struct{ drop, without, left string }{{"DROP TABLE totals;", "a", "b|1"}, {"DROP TABLE totals DELETE TOPIC;", "b", "a|1"}} {
+	for _, c := range []struct{ drop, without, left string }{
+		{"DROP TABLE totals;", "a", "b|1"},
+		{"DROP TABLE totals DELETE TOPIC;", "b", "a|1"},
+	} {
 		w.run(c.drop + fmt.Sprintf(create, c.without))
 		w.awaitProblem("totals", "was created again")
 		w.setState("totals", rest.Paused)

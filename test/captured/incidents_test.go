@@ -18,7 +18,8 @@ func (s *shop) kill(transactions int) {
 	s.Log("kill node", i+1)
 	s.servers[i].Kill()
 	s.asked = s.servers[(i+1)%s.nodes]
-	if s.writeSome(transactions); s.nodes > 1 && s.IntN(2) == 0 {
+	s.writeSome(transactions)
+	if s.nodes > 1 && s.IntN(2) == 0 {
 		s.compare(s.anyTable())
 	}
 	s.servers[i].Restart()
@@ -64,7 +65,8 @@ func (s *shop) restorePolylog() {
 	s.destroy()
 	s.writeSome(3)
 	s.tables = backedUp
-	s.asked = s.startServer("--restore-from", s.bucket, "--restore-mode", "take-over", "--restore-timeline", cut.Timeline, "--restore-at", cut.Time)
+	s.asked = s.startServer("--restore-from", s.bucket, "--restore-mode", "take-over",
+		"--restore-timeline", cut.Timeline, "--restore-at", cut.Time)
 	s.grow(s.nodes)
 	s.request("POST /v1/backup/resume", nil, nil)
 	s.resumeSource("trips")
@@ -87,7 +89,8 @@ func (s *shop) restorePostgreSQL() {
 	s.Log("copy PostgreSQL")
 	s.server.CopyToStandby()
 	s.reconnect()
-	if s.work(lostSteps); s.IntN(4) > 0 {
+	s.work(lostSteps)
+	if s.IntN(4) > 0 {
 		s.compare(&s.tables[picked])
 	}
 	if s.IntN(2) == 0 {

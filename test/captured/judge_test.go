@@ -53,7 +53,8 @@ func (j *judge) openDatabase(name string) *postgres.Conn {
 
 // reconnect follows a restart of PostgreSQL.
 func (j *judge) reconnect() {
-	if j.shop = j.openDatabase(j.name); j.copies != nil {
+	j.shop = j.openDatabase(j.name)
+	if j.copies != nil {
 		j.copies = j.openDatabase(j.name + "_copies")
 	}
 }

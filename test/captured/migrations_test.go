@@ -102,7 +102,11 @@ func nullGroups(w *world) {
 	check := func(change string, missing int) {
 		w.Helper()
 		w.change(change)
-		for _, got := range [][]string{w.run("FLUSH sums").Warnings, w.warningsOf("SELECT * FROM kinds"), w.warningsOf("SELECT SUM(c) FROM sums")} {
+		for _, got := range [][]string{
+			w.run("FLUSH sums").Warnings,
+			w.warningsOf("SELECT * FROM kinds"),
+			w.warningsOf("SELECT SUM(c) FROM sums"),
+		} {
 			if missing == 0 {
 				w.equal(change, got, nil)
 			} else {

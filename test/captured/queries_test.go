@@ -55,7 +55,8 @@ func (s *shop) chooseTables() []table {
 		summed: {"summed", "label, n, a, b", s.summingQuery()},
 		{"revenue", "zone, n, total, lowest, newest", versions{
 			"SELECT zone, COUNT(*) AS n, SUM(fare) AS total, MIN(fare) AS lowest, MAX(began) AS newest FROM trips GROUP BY zone",
-			"SELECT zone, count(*), sum(fare::numeric(10, 2)), min(fare::numeric(10, 2)), to_char(max(began), " + millis + ") FROM trips WHERE zone IS NOT NULL GROUP BY zone",
+			"SELECT zone, count(*), sum(fare::numeric(10, 2)), min(fare::numeric(10, 2)), to_char(max(began), " + millis +
+				") FROM trips WHERE zone IS NOT NULL GROUP BY zone",
 		}},
 		{"ridden", "rider, name, trip", combine("SELECT %s r.id AS rider, r.name AS name, t.id AS trip FROM riders r LEFT JOIN trips t ON r.id = t.rider",
 			versions{"ROWKEY,", ""})},
@@ -103,7 +104,13 @@ func (s *shop) condition(numbers, texts []string) versions {
 
 // summingQuery returns a query that groups the table picked.
 func (s *shop) summingQuery() versions {
-	aggregates := []versions{{"SUM(amount)", "coalesce(sum(amount), 0)"}, same("MIN(amount)"), same("MAX(amount)"), same("COUNT(note)"), same("MAX(id)")}
+	aggregates := []versions{
+		{"SUM(amount)", "coalesce(sum(amount), 0)"},
+		same("MIN(amount)"),
+		same("MAX(amount)"),
+		same("COUNT(note)"),
+		same("MAX(id)"),
+	}
 	order := s.Perm(len(aggregates))
 	return combine("SELECT label, COUNT(*) AS n, %s AS a, %s AS b FROM picked %s GROUP BY label %s",
 		aggregates[order[0]], aggregates[order[1]], versions{"", "WHERE label IS NOT NULL"}, same(s.oneOf("", "", "HAVING COUNT(*) > 1")))

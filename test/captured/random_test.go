@@ -77,12 +77,14 @@ func (s *shop) open(seed int) {
 	s.request("PUT "+connectorsPath+"shop/config", s.sourceConfig(), nil)
 	s.tables = s.chooseTables()
 	for _, t := range s.tables[:capturedTables] {
-		s.run(s.logged(fmt.Sprintf("CREATE TABLE %s %s FROM CONNECTOR shop TABLE 'public.%[1]s'", t.name, s.oneOf("", "WITH (PARTITIONS=1)", "WITH (PARTITIONS=3)"))))
+		s.run(s.logged(fmt.Sprintf("CREATE TABLE %s %s FROM CONNECTOR shop TABLE 'public.%[1]s'",
+			t.name, s.oneOf("", "WITH (PARTITIONS=1)", "WITH (PARTITIONS=3)"))))
 	}
 	for _, t := range s.tables[capturedTables:] {
 		s.run(s.logged(t.declaration()))
 	}
-	s.request("PUT "+connectorsPath+"copier/config", s.createCopy("picked", "(id bigint PRIMARY KEY, amount bigint, label text, note text)"), nil)
+	s.request("PUT "+connectorsPath+"copier/config",
+		s.createCopy("picked", "(id bigint PRIMARY KEY, amount bigint, label text, note text)"), nil)
 }
 
 func (s *shop) logged(step string) string {
@@ -124,7 +126,8 @@ func (s *shop) rebuildUnchanged(t *table) {
 		return len(s.rows("SELECT n FROM " + t.name + " WHERE n = 0"))
 	}
 	records, groups := s.written(t.name), emptied()
-	if s.run(s.logged("REFRESH " + t.name)); s.IntN(5) == 0 {
+	s.run(s.logged("REFRESH " + t.name))
+	if s.IntN(5) == 0 {
 		s.kill(0)
 	}
 	s.compare(t)

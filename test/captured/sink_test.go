@@ -54,7 +54,8 @@ func (s *site) repairNotes(cause string) {
 }
 
 func roundedValue(s *site, format, table string) {
-	s.run("CREATE TABLE amounts FROM CONNECTOR shop TABLE 'public.amounts' WITH (VALUE_FORMAT='" + format + "'); CREATE TABLE computed AS SELECT * FROM amounts")
+	s.run("CREATE TABLE amounts FROM CONNECTOR shop TABLE 'public.amounts' WITH (VALUE_FORMAT='" + format +
+		"'); CREATE TABLE computed AS SELECT * FROM amounts")
 	config := s.createCopy(table, "(id int PRIMARY KEY, v numeric(10, 1), r real)")
 	if format == "AVRO" {
 		config["value.converter"] = "AvroConverter"

@@ -37,7 +37,9 @@ func newSite(j *judge, flags ...string) *site {
 }
 
 func (s *site) startServer(flags ...string) *harness.Server {
-	server := harness.StartIn(s.T, s.TempDir(), slices.Concat(flags, []string{"--tier-url", s.bucket, "--cluster-listen", harness.Reserve(s)})...)
+	server := harness.StartIn(s.T, s.TempDir(), slices.Concat(flags, []string{
+		"--tier-url", s.bucket, "--cluster-listen", harness.Reserve(s),
+	})...)
 	s.servers = append(s.servers, server)
 	return server
 }
@@ -101,7 +103,8 @@ func (s *site) tryRequest(route string, body, answer any) error {
 		return err
 	}
 	defer response.Body.Close()
-	switch text, err = io.ReadAll(response.Body); {
+	text, err = io.ReadAll(response.Body)
+	switch {
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return fmt.Errorf("%s: %s", response.Status, text)
 	case err != nil || answer == nil:

@@ -110,7 +110,8 @@ func stoppedSource(w *world) {
 	} {
 		c.stop()
 		want = append(want, w.commitAndView(10+i))
-		if w.awaitReason(c.reason); i == 0 {
+		w.awaitReason(c.reason)
+		if i == 0 {
 			w.refuses("FLUSH", "a join waits for the captured table NOTES", c.reason)
 		}
 		c.resume()

@@ -54,7 +54,12 @@ func startNode(tb testing.TB, b *broker.Broker) *node {
 		Broker: b, Clock: now, Scheduler: clock.Goroutines{}, Logger: log, Classes: []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil)},
 		Dial: new(net.Dialer).DialContext, SpoolDir: func() (string, error) { return "", nil }, SQLTopics: sql.SinkTopics,
 	})
-	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: tasks, connect.KindName: connectors.Kind()}, Clock: now, Logger: log})
+	jobs := job.Start(job.Options{
+		Broker: b,
+		Kinds:  map[string]job.Kind{task.KindName: tasks, connect.KindName: connectors.Kind()},
+		Clock:  now,
+		Logger: log,
+	})
 	connectors.Start(jobs)
 	engine := sql.New(sql.Options{
 		Broker: b, Jobs: jobs, Tasks: tasks, Captures: connectors, Peers: new(membership.Calls), Write: publish, Clock: now, Logger: log,
@@ -81,7 +86,11 @@ func publish(ctx context.Context, b *broker.Broker, to *shard.Topic, records []r
 		return err
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		b.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{b.QueueOf(to.Partitions[0])}, Done: func(p *queues.Publish) { done(p.Err) }})
+		b.Queues.Publish(&queues.Publish{
+			Batch:   batch,
+			Targets: []*queues.Queue{b.QueueOf(to.Partitions[0])},
+			Done:    func(p *queues.Publish) { done(p.Err) },
+		})
 	})
 }
 

@@ -36,8 +36,13 @@ var overtakings = []overtaking{
 		viaRedis("XREVRANGE stream + - COUNT 1"), "[n 2]", "got",
 	},
 	{
-		"SQS PurgeQueue", viaSQS("CreateQueue", `{"QueueName":"purged"}`), viaSQS("PurgeQueue", `{"QueueUrl":"purged"}`),
-		viaSQS("SendMessage", `{"QueueUrl":"purged","MessageBody":"later"}`), viaSQS("ReceiveMessage", `{"QueueUrl":"purged","WaitTimeSeconds":10}`), "later", "200 OK",
+		"SQS PurgeQueue",
+		viaSQS("CreateQueue", `{"QueueName":"purged"}`),
+		viaSQS("PurgeQueue", `{"QueueUrl":"purged"}`),
+		viaSQS("SendMessage", `{"QueueUrl":"purged","MessageBody":"later"}`),
+		viaSQS("ReceiveMessage", `{"QueueUrl":"purged","WaitTimeSeconds":10}`),
+		"later",
+		"200 OK",
 	},
 	{
 		"SQS SetQueueAttributes", viaSQS("CreateQueue", `{"QueueName":"changed"}`),
@@ -51,12 +56,22 @@ var overtakings = []overtaking{
 		viaDynamoDB("GetItem", `{"TableName":"leases","Key":{"k":{"S":"a"}}}`), "later", "200 OK",
 	},
 	{
-		"/v1/", viaAdmin("GET", "/v1/exchanges", ""), viaAdmin("DELETE", "/v1/exchanges/x", ""), viaAdmin("PUT", "/v1/exchanges/x", `{"type":"direct"}`),
-		viaAdmin("GET", "/v1/exchanges/x", ""), "200 OK", "200 OK",
+		"/v1/",
+		viaAdmin("GET", "/v1/exchanges", ""),
+		viaAdmin("DELETE", "/v1/exchanges/x", ""),
+		viaAdmin("PUT", "/v1/exchanges/x", `{"type":"direct"}`),
+		viaAdmin("GET", "/v1/exchanges/x", ""),
+		"200 OK",
+		"200 OK",
 	},
 	{
-		"SQL DROP", viaSQL("CREATE STREAM IF NOT EXISTS kept (n INT) WITH (KAFKA_TOPIC='kept', VALUE_FORMAT='JSON', PARTITIONS=1);"),
-		viaSQL("DROP STREAM kept DELETE TOPIC;"), viaSQL("INSERT INTO kept VALUES (1);"), viaAdmin("GET", "/v1/topics/kept", ""), "200 OK", "200 OK",
+		"SQL DROP",
+		viaSQL("CREATE STREAM IF NOT EXISTS kept (n INT) WITH (KAFKA_TOPIC='kept', VALUE_FORMAT='JSON', PARTITIONS=1);"),
+		viaSQL("DROP STREAM kept DELETE TOPIC;"),
+		viaSQL("INSERT INTO kept VALUES (1);"),
+		viaAdmin("GET", "/v1/topics/kept", ""),
+		"200 OK",
+		"200 OK",
 	},
 	{
 		"Kafka DeleteTopics", viaAdmin("GET", "/v1/queues", ""), viaKafka(&kmsg.DeleteTopicsRequest{
@@ -144,13 +159,21 @@ type transactor struct {
 const transactorID = "processor" // transactional id and group id, so one node coordinates both
 
 func (x transactor) addGroup() request {
-	return viaKafka(&kmsg.AddOffsetsToTxnRequest{TransactionalID: transactorID, ProducerID: x.producer, ProducerEpoch: x.epoch, Group: transactorID})
+	return viaKafka(&kmsg.AddOffsetsToTxnRequest{
+		TransactionalID: transactorID,
+		ProducerID:      x.producer,
+		ProducerEpoch:   x.epoch,
+		Group:           transactorID,
+	})
 }
 
 func (x transactor) sendOffset(offset int64) request {
 	return viaKafka(&kmsg.TxnOffsetCommitRequest{
 		TransactionalID: transactorID, Group: transactorID, ProducerID: x.producer, ProducerEpoch: x.epoch, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "input", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}},
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic:      "input",
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+		}},
 	})
 }
 
@@ -183,7 +206,12 @@ func TestRequestsAbandonedAtANodeThatIsCutOff(t *testing.T) {
 	var id uint64
 	eventually(t, "the producer has an id", func() bool {
 		id = 1 + id%3
-		init := &kmsg.InitProducerIDRequest{TransactionalID: new(transactorID), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}
+		init := &kmsg.InitProducerIDRequest{
+			TransactionalID:          new(transactorID),
+			TransactionTimeoutMillis: 600_000,
+			ProducerID:               -1,
+			ProducerEpoch:            -1,
+		}
 		got, err := init.RequestWith(t.Context(), nodes[id].kafkaClient.SeedBrokers()[0])
 		check(t, err)
 		x = transactor{got.ProducerID, got.ProducerEpoch}
@@ -194,7 +222,9 @@ func TestRequestsAbandonedAtANodeThatIsCutOff(t *testing.T) {
 	atCoordinator(t, x.addGroup(), all...)
 
 	heal := network.isolate(id)
-	abandonAfter(t, clientTimeout, askersOf(t, network.servers)[id], func(ctx context.Context, _ *asker) string { return x.sendOffset(20)(ctx, coordinator) })
+	abandonAfter(t, clientTimeout, askersOf(t, network.servers)[id], func(ctx context.Context, _ *asker) string {
+		return x.sendOffset(20)(ctx, coordinator)
+	})
 	for _, r := range []request{x.sendOffset(20), x.commit(), x.addGroup(), x.sendOffset(30)} {
 		atCoordinator(t, r, others...)
 	}
@@ -309,7 +339,8 @@ func TestImpatientClientsDuringAnElection(t *testing.T) {
 	abandonAfter(t, 300*time.Millisecond, askersOf(t, servers)[2],
 		viaRedis("XADD stream * n 3"), viaSQS("SendMessage", `{"QueueUrl":"empty","MessageBody":"late"}`))
 	checkOvertakings(t, nodes[2], nodes[3])
-	if got := viaSQS("ReceiveMessage", `{"QueueUrl":"empty"}`)(t.Context(), nodes[3]); !strings.HasPrefix(got, "200 OK") || strings.Contains(got, "late") {
+	got := viaSQS("ReceiveMessage", `{"QueueUrl":"empty"}`)(t.Context(), nodes[3])
+	if !strings.HasPrefix(got, "200 OK") || strings.Contains(got, "late") {
 		t.Errorf("a queue whose only message was given up answers %s", got)
 	}
 }

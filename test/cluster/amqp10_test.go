@@ -107,7 +107,8 @@ func (l *queueLoad) send(ctx context.Context, sender *amqp10.Sender, f fate) {
 		go func() {
 			state, err := receipt.Wait(ctx)
 			l.locked(func() {
-				if _, l.all[n].confirmed = state.(*amqp10.StateAccepted); err == nil && !l.all[n].confirmed {
+				_, l.all[n].confirmed = state.(*amqp10.StateAccepted)
+				if err == nil && !l.all[n].confirmed {
 					l.noticed[f.via].nacks++
 				}
 			})
@@ -199,7 +200,8 @@ func (d *drainer) await(want int) {
 			d.bodies[string(m.GetData())] = true
 		case wire.DescFlow:
 			var m wire.Flow
-			if check(d.t, m.Parse(f)); !m.Drain || m.LinkCredit.Value != 0 || m.DeliveryCount.Value != d.limit || len(d.bodies) != want {
+			check(d.t, m.Parse(f))
+			if !m.Drain || m.LinkCredit.Value != 0 || m.DeliveryCount.Value != d.limit || len(d.bodies) != want {
 				d.t.Fatalf("a drain up to %d ended after %d of %d messages with %+v", d.limit, len(d.bodies), want, m)
 			}
 			return

@@ -77,7 +77,8 @@ func TestAudit(t *testing.T) {
 		var fetches []kgo.Fetch
 		for p := range int32(partitions) {
 			log := "012"
-			if a.acked[p] = []int64{0, 1, 2}; p == partitions-1 {
+			a.acked[p] = []int64{0, 1, 2}
+			if p == partitions-1 {
 				log, a.acked[p] = c.log, c.acked
 			}
 			for i := range len(log) {
@@ -90,7 +91,8 @@ func TestAudit(t *testing.T) {
 		for ; err == nil && a.unfinished() != nil && len(fetches) > 0; fetches = fetches[1:] {
 			err = a.take(fetches[:1])
 		}
-		if err = cmp.Or(err, a.unfinished()); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+		err = cmp.Or(err, a.unfinished())
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v; want %q", name, err, c.want)
 		}
 	}

@@ -66,7 +66,9 @@ func TestBackupOfSpreadShards(t *testing.T) {
 		t.Fatalf("no partition is in an added shard: %+v", parts)
 	}
 	want := map[string][]string{"old": first, "new": writeToEach(t, gateway, "new", "b"), "local": writeToEach(t, gateway, "local", "b")}
-	eventually(t, "the added shards are tiered", func() bool { return shown[apitypes.TierReport](t, gateway, "tier verify --read").Objects == 8 })
+	eventually(t, "the added shards are tiered", func() bool {
+		return shown[apitypes.TierReport](t, gateway, "tier verify --read").Objects == 8
+	})
 	askAboutTheBucket(t, servers, 8)
 	command(t, gateway, "", "backup", "now", "--full")
 	for name := range want { // these are in the logs after the bases
@@ -79,7 +81,8 @@ func TestBackupOfSpreadShards(t *testing.T) {
 
 	wantRefusal(t, servers[1], "cluster recover --lose-the-others --data-dir "+servers[1].Data(), "is no whole backup")
 	restore := []string{"--restore-from", url, "--restore-timeline", early.Timeline}
-	before := harness.Start(t, append(restore, "--backup-key-file", keyFile, "--restore-mode", "copy", "--restore-at", early.Time.Format(time.RFC3339Nano))...)
+	before := harness.Start(t, append(restore, "--backup-key-file", keyFile,
+		"--restore-mode", "copy", "--restore-at", early.Time.Format(time.RFC3339Nano))...)
 	wantValues(t, before, "old", first)
 	wantRefusal(t, before, "topic describe new", "new")
 	before.Kill()

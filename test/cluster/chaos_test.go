@@ -108,7 +108,8 @@ func TestChaos(t *testing.T) {
 	}
 	records.end(l.servers[1].Kafka())
 	messages.end()
-	t.Logf("%d faults in %s; %d Kafka records and %d AMQP messages checked", rounds, time.Since(began).Round(time.Second), records.total, len(messages.all))
+	t.Logf("%d faults in %s; %d Kafka records and %d AMQP messages checked",
+		rounds, time.Since(began).Round(time.Second), records.total, len(messages.all))
 }
 
 // endure maintains a fault for a random time, and at least until the clients have made

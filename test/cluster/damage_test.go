@@ -83,7 +83,8 @@ func storedFiles(t *testing.T, s *harness.Server) map[string][]byte {
 	for _, path := range paths {
 		if f, err := os.Open(path); err == nil { // the server may have freed it
 			b, _ := io.ReadAll(io.LimitReader(f, 8<<20))
-			if b = bytes.TrimRight(b, "\x00"); len(b) > 0 {
+			b = bytes.TrimRight(b, "\x00")
+			if len(b) > 0 {
 				files[path] = b
 			}
 			check(t, f.Close())

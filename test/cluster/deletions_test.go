@@ -102,7 +102,9 @@ func TestConditionalDeletions(t *testing.T) {
 }
 
 // raceDeletion runs one race on a new queue, and reports which requests have succeeded.
-func raceDeletion(t *testing.T, queue, condition string, deleter, rival *racer, act func(*racer, string) (bool, error)) (deleted, acted bool) {
+func raceDeletion(
+	t *testing.T, queue, condition string, deleter, rival *racer, act func(*racer, string) (bool, error),
+) (deleted, acted bool) {
 	t.Helper()
 	_, err := deleter.ch.QueueDeclare(queue, true, false, false, false, nil)
 	check(t, err)

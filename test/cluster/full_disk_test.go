@@ -28,7 +28,8 @@ func withSmallDisk(t *testing.T, flags ...string) (first, second, small *harness
 func overfill(t *testing.T, large, small *harness.Server) (kept []string) {
 	t.Helper()
 	command(t, large, "", "topic", "create", "fill", "kept", "--partitions", "2")
-	c := kafkaClient(t, []*harness.Server{large}, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	c := kafkaClient(t, []*harness.Server{large}, kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	value := bytes.Repeat([]byte("full "), 180_000)
 	for i := range 125 {
 		kept = append(kept, label(i))

@@ -58,7 +58,11 @@ func TestGatewayReads(t *testing.T) {
 func readAtGateway(t *testing.T, a *asker) {
 	t.Helper()
 	for command, want := range map[string]string{
-		"XRANGE events - +": "1-1", "XPENDING events readers": "alice", "XINFO STREAM events FULL": "readers", "GET lock": "holder", "KEYS l*": "lock",
+		"XRANGE events - +":        "1-1",
+		"XPENDING events readers":  "alice",
+		"XINFO STREAM events FULL": "readers",
+		"GET lock":                 "holder",
+		"KEYS l*":                  "lock",
 	} {
 		a.expect(t, viaRedis(command), want)
 	}
@@ -71,14 +75,36 @@ func readAtGateway(t *testing.T, a *asker) {
 		t.Errorf("a pull query: %v, %v", rows, err)
 	}
 	for path, want := range map[string]string{
-		"/v1/topics": "orders", "/v1/streams": "clicks", "/v1/streams/events": "readers", "/v1/queues": "events", "/v1/groups": "readers", "/metrics": "polylog_",
-		"/": "200 OK", "/topics": "orders", "/topic?name=orders": "200 OK", "/messages": "events", "/messages?name=orders": "22",
-		"/download?name=orders": "22", "/queues": "events", "/queue?name=events": "200 OK", "/streams": "clicks", "/stream?name=events": "readers",
-		"/groups": "200 OK", "/dead-letters": "200 OK", "/sql-queries": "TOTALS", "/storage": "no object storage", "/node": "200 OK",
+		"/v1/topics":            "orders",
+		"/v1/streams":           "clicks",
+		"/v1/streams/events":    "readers",
+		"/v1/queues":            "events",
+		"/v1/groups":            "readers",
+		"/metrics":              "polylog_",
+		"/":                     "200 OK",
+		"/topics":               "orders",
+		"/topic?name=orders":    "200 OK",
+		"/messages":             "events",
+		"/messages?name=orders": "22",
+		"/download?name=orders": "22",
+		"/queues":               "events",
+		"/queue?name=events":    "200 OK",
+		"/streams":              "clicks",
+		"/stream?name=events":   "readers",
+		"/groups":               "200 OK",
+		"/dead-letters":         "200 OK",
+		"/sql-queries":          "TOTALS",
+		"/storage":              "no object storage",
+		"/node":                 "200 OK",
 	} {
 		a.expect(t, viaAdmin("GET", path, ""), want)
 	}
-	for command, want := range map[string]string{"topic list": "orders", "stream describe events": "readers", "queue peek events": "n", "group list": "readers"} {
+	for command, want := range map[string]string{
+		"topic list":             "orders",
+		"stream describe events": "readers",
+		"queue peek events":      "n",
+		"group list":             "readers",
+	} {
 		if out, errs, code := a.CLI("", strings.Fields(command)...); code != 0 || !strings.Contains(out, want) {
 			t.Errorf("polylog %s: exit code %d, %s%s", command, code, out, errs)
 		}

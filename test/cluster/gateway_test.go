@@ -25,7 +25,8 @@ func TestGateway(t *testing.T) {
 	records := produce(t, gateway.Kafka())
 	messages := startQueues(t, map[uint64]*harness.Server{1: gateway, 2: servers[2], 3: servers[3]}, false)
 	a := askersOf(t, map[uint64]*harness.Server{4: gateway})[4]
-	a.expect(t, viaKafka(&kmsg.FindCoordinatorRequest{CoordinatorKey: "group", CoordinatorKeys: []string{"group"}}), "ErrorCode:0 ErrorMessage:<nil> UnknownTags")
+	a.expect(t, viaKafka(&kmsg.FindCoordinatorRequest{CoordinatorKey: "group", CoordinatorKeys: []string{"group"}}),
+		"ErrorCode:0 ErrorMessage:<nil> UnknownTags")
 	// Tools spread an assignment over the brokers in Metadata, which include the gateway.
 	a.expect(t, viaKafka(&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, ValidateOnly: true, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "assigned", NumPartitions: -1, ReplicationFactor: -1,
@@ -51,7 +52,8 @@ func TestGateway(t *testing.T) {
 		t.Error("with node 1 down, the gateway says that node 2 is safe to stop")
 	}
 	a.expect(t, viaSQS("DeleteMessage", `{"QueueUrl":"orders.fifo",`+handles[0]+`}`), "200 OK")
-	a.expect(t, viaSQS("GetQueueAttributes", `{"QueueUrl":"orders.fifo","AttributeNames":["All"]}`), `"ApproximateNumberOfMessagesNotVisible":"0"`)
+	a.expect(t, viaSQS("GetQueueAttributes", `{"QueueUrl":"orders.fifo","AttributeNames":["All"]}`),
+		`"ApproximateNumberOfMessagesNotVisible":"0"`)
 	servers[1].Restart()
 	safe(t, gateway, 2)
 	gateway.Stop()

@@ -105,7 +105,8 @@ func TestTheMajorityIsLost(t *testing.T) {
 	for id := uint64(1); id <= 3; id++ {
 		servers[id].Kill()
 	}
-	if _, errs, code := servers[2].CLI("", "cluster", "recover", "--data-dir", servers[2].Data()); code == 0 || !strings.Contains(errs, "--lose-the-others") {
+	_, errs, code := servers[2].CLI("", "cluster", "recover", "--data-dir", servers[2].Data())
+	if code == 0 || !strings.Contains(errs, "--lose-the-others") {
 		t.Errorf("nodes are given up without a question: %s", errs)
 	}
 	if out, errs, code := servers[2].CLI("", "cluster", "recover", "--data-dir", servers[2].Data(), "--lose-the-others"); code != 0 {
@@ -117,7 +118,9 @@ func TestTheMajorityIsLost(t *testing.T) {
 	}
 	l.check(servers[2].Kafka())
 	join(t, invite(t, servers[2]))
-	until(t, servers[2], "a node with a copy", func(s *status) bool { return s.Health == "copying" && len(s.Nodes) == 2 && s.Nodes[1].Keeps > 1 })
+	until(t, servers[2], "a node with a copy", func(s *status) bool {
+		return s.Health == "copying" && len(s.Nodes) == 2 && s.Nodes[1].Keeps > 1
+	})
 }
 
 // TestFirstInvitation: the invitation takes its address from the server's settings. If they do

@@ -43,7 +43,8 @@ func TestKafkaClientsSeeTheReplicas(t *testing.T) {
 func TestEveryReplicaDescribesProducers(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
-	client, err := kgo.NewClient(kgo.SeedBrokers(servers[1].Kafka()), kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(servers[1].Kafka()),
+		kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	check(t, err)
 	defer client.Close()
 	check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())

@@ -60,7 +60,8 @@ func TestMQTTOverTLSAndWebSocket(t *testing.T) {
 	t.Parallel()
 	authority, err := pki.New(t.TempDir())
 	check(t, err)
-	s := harness.Start(t, append(authority.Flags("mqtt", true), harness.WithMQTT, "--mqtt-websocket-tls-listen=127.0.0.1:0", "--mqtt-tls-login-from=common_name")...)
+	s := harness.Start(t, append(authority.Flags("mqtt", true), harness.WithMQTT,
+		"--mqtt-websocket-tls-listen=127.0.0.1:0", "--mqtt-tls-login-from=common_name")...)
 	for _, command := range [][]string{{"user", "create", "pump"}, {"permission", "set", "pump"}} {
 		if _, errs, code := s.CLI("a-long-password\n", command...); code != 0 {
 			t.Fatal(errs)
@@ -199,7 +200,8 @@ func (f *deviceLoad) connect(d *device, l *deviceLink) {
 		return
 	}
 	defer c.Disconnect(0)
-	if d.link.Store(l); d.persistent && !connected.SessionPresent() {
+	d.link.Store(l)
+	if d.persistent && !connected.SessionPresent() {
 		d.lostSession.Store(true)
 	}
 	go func() { // Paho's calls can block after the connection has broken
@@ -286,7 +288,8 @@ func (f *deviceLoad) verify() {
 	all, retained := slices.Clone(f.wills), slices.Clone(f.wills)
 	for _, d := range f.devices {
 		for n := range d.acknowledged.Load() {
-			if all = append(all, numberedTopic(d.id, n)); n%burst == 0 {
+			all = append(all, numberedTopic(d.id, n))
+			if n%burst == 0 {
 				retained = append(retained, numberedTopic(d.id, n))
 			}
 		}

@@ -157,7 +157,9 @@ func (l *mixedLoad) write(protocol string, a *asker, n int, r request) (failure 
 
 // consume sends a request that consumes numbers, and then the request that acknowledges each
 // delivery that the pattern finds.
-func (l *mixedLoad) consume(protocol string, a *asker, r request, deliveries *regexp.Regexp, acknowledge func(delivery string) request) (failure string) {
+func (l *mixedLoad) consume(
+	protocol string, a *asker, r request, deliveries *regexp.Regexp, acknowledge func(delivery string) request,
+) (failure string) {
 	answer, ok := l.ask(a, r)
 	if !ok && answer != "redis: nil" {
 		return "reading: " + answer

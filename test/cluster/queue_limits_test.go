@@ -27,7 +27,8 @@ func askSQS(t *testing.T, s *harness.Server, operation, body string) error {
 	check(t, err)
 	answer, err := io.ReadAll(r.Body)
 	check(t, err)
-	if check(t, r.Body.Close()); r.StatusCode != http.StatusOK {
+	check(t, r.Body.Close())
+	if r.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", r.Status, answer)
 	}
 	return nil

@@ -73,7 +73,12 @@ func startQueues(t *testing.T, servers map[uint64]*harness.Server, shared bool) 
 }
 
 // startQueuesWith runs the given client at each node.
-func startQueuesWith(t *testing.T, servers map[uint64]*harness.Server, shared bool, work func(*queueLoad, context.Context, uint64, string)) *queueLoad {
+func startQueuesWith(
+	t *testing.T,
+	servers map[uint64]*harness.Server,
+	shared bool,
+	work func(*queueLoad, context.Context, uint64, string),
+) *queueLoad {
 	t.Helper()
 	ch := channelAt(t, servers[1])
 	for i := range 3 * queuesPerNode {
@@ -149,14 +154,18 @@ func (l *queueLoad) publish(ctx context.Context, ch *amqp.Channel, node uint64) 
 		}
 		var n int
 		l.locked(func() { n, l.all = len(l.all), append(l.all, fate{via: node, queue: queue}) })
-		confirm, err := ch.PublishWithDeferredConfirm("", queueName(queue), false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(strconv.Itoa(n))})
+		confirm, err := ch.PublishWithDeferredConfirm("", queueName(queue), false, false, amqp.Publishing{
+			DeliveryMode: amqp.Persistent,
+			Body:         []byte(strconv.Itoa(n)),
+		})
 		if err != nil {
 			return
 		}
 		go func() {
 			ok := confirm.Wait()
 			l.locked(func() {
-				if l.all[n].confirmed = ok; !ok && !ch.IsClosed() {
+				l.all[n].confirmed = ok
+				if !ok && !ch.IsClosed() {
 					l.noticed[node].nacks++
 				}
 			})
@@ -184,7 +193,8 @@ func (l *queueLoad) record(node uint64, queue string, body []byte, redelivered b
 			l.t.Errorf("nobody published %q to %s", body, queue)
 			return
 		}
-		if l.all[n].delivered++; redelivered {
+		l.all[n].delivered++
+		if redelivered {
 			l.noticed[node].redeliveries++
 		} else {
 			l.all[n].unflagged++

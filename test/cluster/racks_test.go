@@ -89,11 +89,19 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 
 func startRacks(t *testing.T) *rackWorld {
 	in := func(rack string) []string {
-		return []string{"--cluster-rack", rack, "--kafka-fetch-from-followers", "--cluster-balance", "off", "--data-shards", "3", "--kafka-default-partitions", "3"}
+		return []string{
+			"--cluster-rack", rack, "--kafka-fetch-from-followers", "--cluster-balance", "off",
+			"--data-shards", "3", "--kafka-default-partitions", "3",
+		}
 	}
 	first := harness.Start(t, in("a")...)
 	w := &rackWorld{t: t, next: map[string]*[rackPartitions]int{}}
-	w.nodes = []*harness.Server{nil, first, join(t, invite(t, first, "--listen", harness.Reserve(t)), in("b")...), join(t, invite(t, first), in("c")...)}
+	w.nodes = []*harness.Server{
+		nil,
+		first,
+		join(t, invite(t, first, "--listen", harness.Reserve(t)), in("b")...),
+		join(t, invite(t, first), in("c")...),
+	}
 	until(t, first, "healthy", healthy)
 	w.nodes = append(w.nodes, join(t, invite(t, first), in("c")...))
 	w.seeds = first.Kafka() + "," + w.nodes[2].Kafka()
@@ -134,7 +142,8 @@ func (w *rackWorld) writeAborted() {
 
 // startConsumers starts clients that fail instead of resetting their offsets.
 func (w *rackWorld) startConsumers() {
-	c := w.client(kgo.Rack("c"), kgo.ConsumeTopics(rackTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond),
+	c := w.client(kgo.Rack("c"), kgo.ConsumeTopics(rackTopic),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	out, in := io.Pipe()
 	go func() {
@@ -148,13 +157,15 @@ func (w *rackWorld) startConsumers() {
 		_ = in.Close()
 	}()
 	w.follow("franz-go", out)
-	w.run("librdkafka", "kcat", "-C", "-u", "-q", "-E", "-b", w.seeds, "-t", rackTopic, "-o", "beginning", "-f", "%p %k\n", "-X", "client.rack=c",
+	w.run("librdkafka", "kcat", "-C", "-u", "-q", "-E", "-b", w.seeds, "-t", rackTopic, "-o", "beginning", "-f", "%p %k\n",
+		"-X", "client.rack=c",
 		"-X", "auto.offset.reset=error", "-X", "socket.timeout.ms=2000", "-X", "fetch.wait.max.ms=200", "-X", "fetch.error.backoff.ms=100")
 	if *kafkaJars == "" {
 		return
 	}
 	for _, protocol := range []string{"classic", "consumer"} { // each has its own implementation
-		w.run("Java, "+protocol, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(*kafkaJars, "*"),
+		w.run("Java, "+protocol, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(*kafkaJars, "*"),
 			"testdata/RackConsumer.java", w.seeds, "c", rackTopic, strconv.Itoa(rackPartitions), protocol)
 	}
 }
@@ -169,7 +180,8 @@ func (w *rackWorld) run(consumer, program string, args ...string) {
 	check(w.t, err)
 	check(w.t, cmd.Start())
 	w.t.Cleanup(func() {
-		if _ = cmd.Wait(); w.t.Failed() {
+		_ = cmd.Wait()
+		if w.t.Failed() {
 			w.t.Logf("%s:\n%s", consumer, log)
 		}
 	})

@@ -38,7 +38,8 @@ func wantRefusal(t *testing.T, s *harness.Server, command string, texts ...strin
 	}()
 	eventually(t, "polylog "+command+" is refused", func() bool {
 		out, errs, code := s.CLI("", strings.Fields(command)...)
-		if printed = out + errs; code == 0 {
+		printed = out + errs
+		if code == 0 {
 			t.Fatal("the command succeeds")
 		}
 		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(printed, text) })
@@ -78,7 +79,8 @@ func TestRecoversShards(t *testing.T) {
 	wantRefusal(t, ask, "cluster recover --shard 1", "--lose-nodes 2,3", "node 1, from its replica", `"first"`)
 	command(t, ask, "", "cluster", "recover", "--shard", "1", "--lose-nodes", "2,3")
 	wantRefusal(t, ask, "cluster recover --shard 2", "--lose-nodes 2,3,4", "from the backup", `"second"`)
-	if out := command(t, ask, "", "cluster", "recover", "--shard", "2", "--lose-nodes", "2,3,4"); !strings.Contains(out, "continues at offset 20\n") {
+	out := command(t, ask, "", "cluster", "recover", "--shard", "2", "--lose-nodes", "2,3,4")
+	if !strings.Contains(out, "continues at offset 20\n") {
 		t.Errorf("the recovery does not say where the topic continues:\n%s", out)
 	}
 

@@ -30,7 +30,8 @@ func TestRedisTransactionsSurviveKills(t *testing.T) {
 			victim.Restart()
 		}
 		inDoubt += r.Stop()
-		if whole(r, second); !restartsAtOnce {
+		whole(r, second)
+		if !restartsAtOnce {
 			victim.Restart()
 		}
 		whole(r, victim)

@@ -84,7 +84,13 @@ func sharedGroup(t *testing.T, clients []*redis.Client) {
 	for i, c := range slices.Repeat(clients, 3) {
 		all.Go(func() {
 			for reads := 0; ; reads++ {
-				got, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "g", Consumer: fmt.Sprint(i), Streams: []string{"{a}in", ">"}, Count: 10, Block: -1}).Result()
+				got, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{
+					Group:    "g",
+					Consumer: fmt.Sprint(i),
+					Streams:  []string{"{a}in", ">"},
+					Count:    10,
+					Block:    -1,
+				}).Result()
 				if err != nil {
 					t.Logf("consumer %d after %d reads: %v", i, reads, err)
 					return
@@ -131,7 +137,8 @@ func isolatedTransactions(t *testing.T, clients []*redis.Client) {
 	for _, c := range clients {
 		all.Go(func() {
 			for range each {
-				if err := errors.Join(c.Incr(ctx, "taken").Err(), c.XAdd(ctx, &redis.XAddArgs{Stream: "drained", Values: []any{"a", "b"}}).Err()); err != nil {
+				err := errors.Join(c.Incr(ctx, "taken").Err(), c.XAdd(ctx, &redis.XAddArgs{Stream: "drained", Values: []any{"a", "b"}}).Err())
+				if err != nil {
 					t.Error(err)
 				}
 			}
@@ -143,7 +150,8 @@ func isolatedTransactions(t *testing.T, clients []*redis.Client) {
 		})
 	}
 	all.Wait()
-	if take(clients[0]); counted.Load() != int64(each*len(clients)) || entries.Load() != int64(each*len(clients)) {
+	take(clients[0])
+	if counted.Load() != int64(each*len(clients)) || entries.Load() != int64(each*len(clients)) {
 		t.Errorf("%d increments and %d entries were taken, want %d of each", counted.Load(), entries.Load(), each*len(clients))
 	}
 }

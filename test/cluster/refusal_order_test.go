@@ -194,7 +194,8 @@ func (w *refusalWorld) play(topic string, fates []requestFate, pipelines bool, p
 			} else if fates[0] != refused {
 				relent()
 			}
-			if turn.forward(); fates[0] == unanswered {
+			turn.forward()
+			if fates[0] == unanswered {
 				turn.cut()
 			}
 			deliver, fates = turn.deliver, fates[1:]
@@ -273,8 +274,11 @@ func (w *refusalWorld) relayRequests(node int, client, server net.Conn) {
 			turn := produceTurn{node, forward, deliver, cut, make(chan struct{})}
 			turns <- turn
 			<-turn.done
-		} else if forward(); !delayed || w.intercepted() == nil {
-			deliver()
+		} else {
+			forward()
+			if !delayed || w.intercepted() == nil {
+				deliver()
+			}
 		}
 	}
 }

@@ -106,7 +106,8 @@ func overHTTP(ctx context.Context, method, url, body string, header http.Header)
 	if err != nil {
 		return err.Error()
 	}
-	if q.Close = true; header != nil {
+	q.Close = true
+	if header != nil {
 		q.Header = header
 	}
 	r, err := http.DefaultClient.Do(q)

@@ -263,9 +263,11 @@ func kafkaReassignments(t *testing.T, s *harness.Server) {
 			{[]int32{1, 2, 9}, kerr.InvalidReplicaAssignment, "no node 9"},
 			{nil, kerr.NoReassignmentInProgress, "moved"},
 		} {
-			got, err := client.SeedBrokers()[0].Request(t.Context(), &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-				{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: p.Partition, Replicas: c.replicas}}},
-			}})
+			got, err := client.SeedBrokers()[0].Request(t.Context(), &kmsg.AlterPartitionAssignmentsRequest{
+				Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+					{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: p.Partition, Replicas: c.replicas}}},
+				},
+			})
 			check(t, err)
 			answer := got.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions[0]
 			message := *cmp.Or(answer.ErrorMessage, new(string))

@@ -154,7 +154,8 @@ func TestAWipedNodeIsToldToReplace(t *testing.T) {
 	first := harness.Start(t, fewShards...)
 	token := invite(t, first, "--listen", harness.Reserve(t))
 	join(t, token).Kill()
-	if refused := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t)); !strings.Contains(refused, "--cluster-replace") {
+	refused := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t))
+	if !strings.Contains(refused, "--cluster-replace") {
 		t.Errorf("the refusal does not mention --cluster-replace: %s", refused)
 	}
 }

@@ -22,7 +22,9 @@ func askingAWS(t *testing.T) func(s *harness.Server, action string, parameters .
 			name, value, _ := strings.Cut(p, "=")
 			form.Set(name, value)
 		}
-		answer := overHTTP(t.Context(), http.MethodPost, "http://"+s.Address("aws"), form.Encode(), http.Header{"Content-Type": {"application/x-www-form-urlencoded"}})
+		answer := overHTTP(t.Context(), http.MethodPost, "http://"+s.Address("aws"), form.Encode(), http.Header{
+			"Content-Type": {"application/x-www-form-urlencoded"},
+		})
 		if !strings.HasPrefix(answer, "200 OK") {
 			t.Errorf("%s: %s", action, answer)
 		}
@@ -46,10 +48,12 @@ func snsTopics(t *testing.T, follower, other *harness.Server) {
 	const rounds = 4
 	nodes := [2]*harness.Server{follower, other}
 	for round := range rounds {
-		ask(nodes[round%2], "SetSubscriptionAttributes", subscription, "AttributeName=FilterPolicy", fmt.Sprintf(`AttributeValue={"n":[%d]}`, round))
+		ask(nodes[round%2], "SetSubscriptionAttributes", subscription,
+			"AttributeName=FilterPolicy", fmt.Sprintf(`AttributeValue={"n":[%d]}`, round))
 		var results []string
 		for i, n := range []int{round, round, -1 - round} {
-			answer := ask(nodes[(round+1+i)%2], "Publish", topic, fmt.Sprintf(`Message={"n":%d}`, n), "MessageGroupId=g", fmt.Sprint("MessageDeduplicationId=", n))
+			answer := ask(nodes[(round+1+i)%2], "Publish", topic, fmt.Sprintf(`Message={"n":%d}`, n),
+				"MessageGroupId=g", fmt.Sprint("MessageDeduplicationId=", n))
 			results = append(results, regexp.MustCompile(`<PublishResult>.*</PublishResult>`).FindString(answer))
 		}
 		if results[0] != results[1] || results[0] == results[2] {
@@ -86,7 +90,8 @@ func snsOrder(t *testing.T, follower, other *harness.Server) {
 	for q := range queues {
 		var numbers []string
 		for len(numbers) < len(nodes)*each && !t.Failed() {
-			answer := ask(follower, "ReceiveMessage", fmt.Sprint("QueueUrl=ordered-", q), "MaxNumberOfMessages=10", "WaitTimeSeconds=10", "VisibilityTimeout=600")
+			answer := ask(follower, "ReceiveMessage", fmt.Sprint("QueueUrl=ordered-", q),
+				"MaxNumberOfMessages=10", "WaitTimeSeconds=10", "VisibilityTimeout=600")
 			numbers = append(numbers, regexp.MustCompile(`\b1\d{19}\b`).FindAllString(answer, -1)...)
 		}
 		if !slices.IsSorted(numbers) {
@@ -101,7 +106,8 @@ func snsOrder(t *testing.T, follower, other *harness.Server) {
 			entry+"1.MessageAttributes.entry.1.Value.DataType=String", entry+"1.MessageAttributes.entry.1.Value.StringValue=red",
 			entry+"2.Id=empty", entry+"2.Message=", entry+"2.MessageGroupId=g", entry+"2.MessageDeduplicationId=b",
 			entry+"3.Id=later", entry+"3.Message=m", entry+"3.MessageGroupId=g", entry+"3.MessageDeduplicationId=c")
-		if strings.Count(answer, "<SequenceNumber>") != 1 || !strings.Contains(answer, "<Code>InvalidParameter</Code>") || !strings.Contains(answer, "An earlier entry") {
+		if strings.Count(answer, "<SequenceNumber>") != 1 ||
+			!strings.Contains(answer, "<Code>InvalidParameter</Code>") || !strings.Contains(answer, "An earlier entry") {
 			t.Errorf("a batch with an invalid entry: %s", answer)
 		}
 	}

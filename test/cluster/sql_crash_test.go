@@ -66,7 +66,10 @@ func startPipeline(t *testing.T, servers ...*harness.Server) *pipeline {
 	var rates []*kgo.Record
 	for account := range accountCount {
 		rates = append(rates, &kgo.Record{
-			Topic: "accounts", Key: fmt.Append(nil, account), Value: fmt.Appendf(nil, `{"rate":%d}`, 7*account), Timestamp: time.Now().Add(-time.Minute),
+			Topic:     "accounts",
+			Key:       fmt.Append(nil, account),
+			Value:     fmt.Appendf(nil, `{"rate":%d}`, 7*account),
+			Timestamp: time.Now().Add(-time.Minute),
 		})
 	}
 	check(t, producer.ProduceSync(t.Context(), rates...).FirstErr())
@@ -175,7 +178,8 @@ func drainSQS(t *testing.T, s *harness.Server, queue string) (bodies []string) {
 			Messages []struct{ Body string }
 		}
 		check(t, json.NewDecoder(response.Body).Decode(&answer))
-		if check(t, response.Body.Close()); response.StatusCode != http.StatusOK {
+		check(t, response.Body.Close())
+		if response.StatusCode != http.StatusOK {
 			t.Fatalf("receiving from %s: %s: %s", queue, response.Status, answer.Message)
 		}
 		if len(answer.Messages) == 0 {
@@ -209,7 +213,8 @@ func TestSQLSurvivesKillsInACluster(t *testing.T) {
 	for round := range *sqlKills {
 		p.run()
 		victim := servers[rand.N(len(servers))]
-		switch victim.Kill(); round % 3 {
+		victim.Kill()
+		switch round % 3 {
 		case 0:
 			p.run()
 			victim.Restart()

@@ -110,12 +110,14 @@ func (r *sinkReader) all(t *testing.T) []string {
 	var total int
 	eventually(t, "the end of "+r.topic+" is known", func() bool {
 		response, err := request.RequestWith(t.Context(), r.client)
-		if total = 0; err != nil {
+		total = 0
+		if err != nil {
 			return false
 		}
 		for _, topic := range response.Topics {
 			for _, p := range topic.Partitions {
-				if total += int(p.Offset); kerr.ErrorForCode(p.ErrorCode) != nil {
+				total += int(p.Offset)
+				if kerr.ErrorForCode(p.ErrorCode) != nil {
 					return false
 				}
 			}
@@ -136,13 +138,15 @@ func wantOnce(t *testing.T, sink string, got, want []string) {
 		excess[value]++
 	}
 	for _, value := range want {
-		if excess[value]--; excess[value] == 0 {
+		excess[value]--
+		if excess[value] == 0 {
 			delete(excess, value)
 		}
 	}
 	shown := 0
 	for value, n := range excess {
-		if shown++; shown <= 5 {
+		shown++
+		if shown <= 5 {
 			t.Errorf("%s has %d results, want %d, and %d values are wrong: %s is there %+d times too often", sink, len(got), len(want), len(excess), value, n)
 		}
 	}
@@ -159,7 +163,8 @@ func TestUpgradeWithSQL(t *testing.T) {
 		for _, s := range servers {
 			execute(t, s, "INSERT INTO s VALUES ('a', 1); FLUSH;")
 			total++
-			if rows, err := s.SQL().Rows("SELECT total FROM totals WHERE k = 'a';"); err != nil || len(rows) != 1 || rows[0] != fmt.Sprintf("[%d]", total) {
+			rows, err := s.SQL().Rows("SELECT total FROM totals WHERE k = 'a';")
+			if err != nil || len(rows) != 1 || rows[0] != fmt.Sprintf("[%d]", total) {
 				t.Fatalf("the total of %d rows is %v, %v", total, rows, err)
 			}
 		}
@@ -192,7 +197,8 @@ func TestClientsQueriesAreSeenAndTerminatedAtAnyNode(t *testing.T) {
 		answers, err := servers[2].SQL().Execute("SHOW QUERIES EXTENDED;")
 		check(t, err)
 		for _, q := range answers[0].QueryDescriptions {
-			if id = q.ID; q.QueryType != "PUSH" || len(q.Fields) != 1 || q.Status == nil || !strings.HasPrefix(push, q.StatementText) {
+			id = q.ID
+			if q.QueryType != "PUSH" || len(q.Fields) != 1 || q.Status == nil || !strings.HasPrefix(push, q.StatementText) {
 				t.Errorf("the query is described as %+v", q)
 			}
 		}
@@ -204,7 +210,8 @@ func TestClientsQueriesAreSeenAndTerminatedAtAnyNode(t *testing.T) {
 		t.Errorf("the second TERMINATE ends with %v", err)
 	}
 	servers[1].Kill()
-	if _, err := servers[3].SQL().Execute("TERMINATE " + id + ";"); err == nil || !strings.Contains(err.Error(), "node 1, which does not answer") {
+	_, err := servers[3].SQL().Execute("TERMINATE " + id + ";")
+	if err == nil || !strings.Contains(err.Error(), "node 1, which does not answer") {
 		t.Errorf("without the client's node, TERMINATE ends with %v", err)
 	}
 }

@@ -102,7 +102,8 @@ func TestUpgradeRolling(t *testing.T) {
 	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
 	records.progress(20)
 	id, _ := leader(t, servers, servers[1])
-	if out, errs, code := servers[id%3+1].CLI("", "cluster", "finish-upgrade"); code != 0 || !strings.Contains(out, fmt.Sprint("feature level ", newLevel)) {
+	out, errs, code := servers[id%3+1].CLI("", "cluster", "finish-upgrade")
+	if code != 0 || !strings.Contains(out, fmt.Sprint("feature level ", newLevel)) {
 		t.Fatalf("finish-upgrade at a follower: exit %d, %s%s", code, out, errs)
 	}
 	for _, s := range servers {
@@ -148,7 +149,8 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	wantLevel(t, servers, newLevel)
 
 	servers[3].Kill()
-	said := harness.RefusesOn(t, previousRelease(t), "--cluster-join", invite(t, servers[1]), "--cluster-listen", harness.Reserve(t), "--cluster-replace", "3")
+	said := harness.RefusesOn(t, previousRelease(t), "--cluster-join", invite(t, servers[1]),
+		"--cluster-listen", harness.Reserve(t), "--cluster-replace", "3")
 	if !strings.Contains(said, "needs a newer version") {
 		t.Errorf("an old node that joins says %s", said)
 	}

@@ -46,8 +46,16 @@ func open(t *testing.T, address string) *browser {
 		harness.Missing(t, "there is no Chromium on PATH (Debian's package is called chromium)")
 	}
 	options := append([]chromedp.ExecAllocatorOption{}, chromedp.DefaultExecAllocatorOptions[:]...)
-	options = append(options, chromedp.ExecPath(path), chromedp.StartTimeout(patience), chromedp.WSURLReadTimeout(patience), chromedp.DisableGPU, chromedp.Flag("host-resolver-rules", "MAP broker.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
-	for _, quiet := range []string{"disable-quic", "no-first-run", "disable-background-networking", "disable-component-update", "disable-sync"} {
+	options = append(options,
+		chromedp.ExecPath(path),
+		chromedp.StartTimeout(patience),
+		chromedp.WSURLReadTimeout(patience),
+		chromedp.DisableGPU,
+		chromedp.Flag("host-resolver-rules", "MAP broker.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+	)
+	for _, quiet := range []string{
+		"disable-quic", "no-first-run", "disable-background-networking", "disable-component-update", "disable-sync",
+	} {
 		options = append(options, chromedp.Flag(quiet, true))
 	}
 	if os.Geteuid() == 0 { // else Chromium does not start

@@ -66,7 +66,12 @@ func command(t *testing.T, s *harness.Server, stdin string, args ...string) stri
 // createConnectors creates a sink that retries, a stopped one, a source, and a deleted source.
 func createConnectors(t *testing.T, s *harness.Server) {
 	command(t, s, "one\n", "produce", "outgoing")
-	sink := []string{"connector.class=HttpSink", "topics=outgoing", "url=" + newEndpoint(t, http.StatusServiceUnavailable).URL + "/" + longName, "header.Authorization=" + bearer}
+	sink := []string{
+		"connector.class=HttpSink",
+		"topics=outgoing",
+		"url=" + newEndpoint(t, http.StatusServiceUnavailable).URL + "/" + longName,
+		"header.Authorization=" + bearer,
+	}
 	hook := []string{"connector.class=HttpSource", "topic=outgoing", "signing.secret=" + signingSecret}
 	command(t, s, "", append([]string{"connector", "create", "sink " + awkward}, sink...)...)
 	command(t, s, "", append([]string{

@@ -92,8 +92,10 @@ func mend(t *testing.T, s *harness.Server, b *browser) {
 	}
 	for i := range 3 {
 		err := ch.PublishWithContext(t.Context(), "", "payments", false, false, amqp.Publishing{
-			ContentType: "application/json", MessageId: fmt.Sprint("pay-", i), Headers: amqp.Table{"x-exception-message": fmt.Sprintf("currency eur is unknown (request %d)", i)},
-			Body: fmt.Appendf(nil, `{"id":%d,"currency":"eur"}`, 9007199254740993+i),
+			ContentType: "application/json",
+			MessageId:   fmt.Sprint("pay-", i),
+			Headers:     amqp.Table{"x-exception-message": fmt.Sprintf("currency eur is unknown (request %d)", i)},
+			Body:        fmt.Appendf(nil, `{"id":%d,"currency":"eur"}`, 9007199254740993+i),
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -174,7 +176,12 @@ func move(t *testing.T, s *harness.Server, b *browser) {
 	for i := range 50 {
 		produce(fmt.Sprint("order ", i))
 	}
-	billing := []kgo.Opt{kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit()}
+	billing := []kgo.Opt{
+		kgo.ConsumerGroup("billing"),
+		kgo.ConsumeTopics("orders"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.DisableAutoCommit(),
+	}
 	first := client(billing...)
 	got := first.PollRecords(t.Context(), 10).Records()
 	if err := first.CommitRecords(t.Context(), got...); err != nil || len(got) == 0 {
@@ -220,7 +227,11 @@ func follow(t *testing.T, s *harness.Server, b *browser) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "clicks", Key: []byte("k"), Value: []byte("<b>click</b>")}).FirstErr(); err != nil {
+	if err := c.ProduceSync(t.Context(), &kgo.Record{
+		Topic: "clicks",
+		Key:   []byte("k"),
+		Value: []byte("<b>click</b>"),
+	}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	b.see("<b>click</b>")

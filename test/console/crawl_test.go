@@ -60,7 +60,10 @@ func TestEveryPageAndForm(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "2")
 	b := open(t, s.Address("http"))
 	c := &crawler{browser: b, reached: map[string]bool{}, seen: map[string]bool{}}
-	for _, create := range []func(*testing.T, *harness.Server){createAMQPObjects, createAWSObjects, createRedisObjects, createDefinitions, createKafkaObjects, createSQLObjects, createConnectors, createTrash} {
+	for _, create := range []func(*testing.T, *harness.Server){
+		createAMQPObjects, createAWSObjects, createRedisObjects, createDefinitions,
+		createKafkaObjects, createSQLObjects, createConnectors, createTrash,
+	} {
 		create(t, s)
 	}
 	b.reach("dead-letters", "PaymentDeclined: com.example")

@@ -44,7 +44,8 @@ func createKafkaObjects(t *testing.T, s *harness.Server) {
 	idle := client(kgo.ConsumerGroup("group "+awkward), kgo.ConsumeTopics(longestTopic))
 	check(t, idle.CommitRecords(t.Context(), idle.PollFetches(t.Context()).Records()...))
 	idle.Close()
-	modern := client(kgo.ConsumerGroup(longName), kgo.ConsumeTopics(longestTopic), kgo.Balancers(kgo.RangeBalancer()), kgo.ServerSideBalancer())
+	modern := client(kgo.ConsumerGroup(longName), kgo.ConsumeTopics(longestTopic),
+		kgo.Balancers(kgo.RangeBalancer()), kgo.ServerSideBalancer())
 	check(t, modern.CommitRecords(t.Context(), modern.PollFetches(t.Context()).Records()...))
 
 	// A share group starts at the end, so records must keep coming until it has one.
@@ -96,11 +97,19 @@ func createAWSObjects(t *testing.T, s *harness.Server) {
 		QueueName: aws.String(name + ".fifo"), Attributes: map[string]string{"FifoQueue": "true", "ContentBasedDeduplication": "true"},
 	})
 	check(t, err)
-	_, err = queues.SendMessage(t.Context(), &sqs.SendMessageInput{QueueUrl: fifo.QueueUrl, MessageBody: aws.String(awkward), MessageGroupId: &name})
+	_, err = queues.SendMessage(t.Context(), &sqs.SendMessageInput{
+		QueueUrl:       fifo.QueueUrl,
+		MessageBody:    aws.String(awkward),
+		MessageGroupId: &name,
+	})
 	check(t, err)
 	standard, err := queues.CreateQueue(t.Context(), &sqs.CreateQueueInput{QueueName: &name})
 	check(t, err)
-	_, err = queues.SendMessage(t.Context(), &sqs.SendMessageInput{QueueUrl: standard.QueueUrl, MessageBody: aws.String(awkward), DelaySeconds: 900})
+	_, err = queues.SendMessage(t.Context(), &sqs.SendMessageInput{
+		QueueUrl:     standard.QueueUrl,
+		MessageBody:  aws.String(awkward),
+		DelaySeconds: 900,
+	})
 	check(t, err)
 	topic := "sns_" + name
 	command(t, s, "", "sns", "create", topic, "--tag", longName+"="+awkward, "--attribute", "DisplayName="+awkward)
@@ -110,7 +119,11 @@ func createAWSObjects(t *testing.T, s *harness.Server) {
 	stream := "kinesis." + longName
 	_, err = streams.CreateStream(t.Context(), &kinesis.CreateStreamInput{StreamName: &stream, ShardCount: aws.Int32(2)})
 	check(t, err)
-	_, err = streams.PutRecord(t.Context(), &kinesis.PutRecordInput{StreamName: &stream, PartitionKey: aws.String(awkward), Data: []byte{0, 1, 0xff}})
+	_, err = streams.PutRecord(t.Context(), &kinesis.PutRecordInput{
+		StreamName:   &stream,
+		PartitionKey: aws.String(awkward),
+		Data:         []byte{0, 1, 0xff},
+	})
 	check(t, err)
 	_, err = streams.SplitShard(t.Context(), &kinesis.SplitShardInput{
 		StreamName: &stream, ShardToSplit: aws.String("shardId-000000000000"), NewStartingHashKey: aws.String("1000"),
@@ -130,7 +143,12 @@ func createRedisObjects(t *testing.T, s *harness.Server) {
 	for i := range 3 {
 		check(t, c.XAdd(t.Context(), &redis.XAddArgs{Stream: stream, Values: []any{awkward, colouredError, "n", i}}).Err())
 	}
-	check(t, c.XReadGroup(t.Context(), &redis.XReadGroupArgs{Group: longName, Consumer: awkward, Streams: []string{stream, ">"}, Count: 1}).Err())
+	check(t, c.XReadGroup(t.Context(), &redis.XReadGroupArgs{
+		Group:    longName,
+		Consumer: awkward,
+		Streams:  []string{stream, ">"},
+		Count:    1,
+	}).Err())
 }
 
 // createDefinitions creates the objects that belong to no protocol.
@@ -157,7 +175,8 @@ func createDefinitions(t *testing.T, s *harness.Server) {
 		check(t, err)
 		response, err := http.DefaultClient.Do(r)
 		check(t, err)
-		if _ = response.Body.Close(); response.StatusCode >= http.StatusMultipleChoices {
+		_ = response.Body.Close()
+		if response.StatusCode >= http.StatusMultipleChoices {
 			t.Fatalf("%s: %s", request, response.Status)
 		}
 	}

@@ -62,7 +62,8 @@ func route(t *testing.T, s *harness.Server, b *browser) {
 	b.press("#publish .primary")
 	b.see("1 message was published")
 	d, ok, err := ch.Get("paid", true)
-	if check(t, err); !ok || string(d.Body) != "twelve euros" || d.RoutingKey != "order.1" || d.ContentType != "text/plain" ||
+	check(t, err)
+	if !ok || string(d.Body) != "twelve euros" || d.RoutingKey != "order.1" || d.ContentType != "text/plain" ||
 		d.Headers["n"] != int64(9007199254740993) || d.MessageCount != 0 {
 		t.Errorf("the queue has %+v", d)
 	}
@@ -145,7 +146,12 @@ func links(t *testing.T, s *harness.Server, b *browser) {
 	b.fill(`#set [name="exchange"]`, "amq.direct")
 	b.press("#set .primary")
 	b.see("The upstream hq was set")
-	post(t, b.base+"put-policy", url.Values{"name": {"hq"}, "pattern": {"^amq.fanout$"}, "apply-to": {"exchanges"}, "definition": {`{"federation-upstream":"hq"}`}}.Encode())
+	post(t, b.base+"put-policy", url.Values{
+		"name":       {"hq"},
+		"pattern":    {"^amq.fanout$"},
+		"apply-to":   {"exchanges"},
+		"definition": {`{"federation-upstream":"hq"}`},
+	}.Encode())
 	b.reach("upstreams", "running")
 	b.see("exchange amq.fanout")
 	b.until(noPassword)

@@ -20,10 +20,24 @@ const longName = "com.example.fulfilment.eu-west-1.warehouse.inventory.reservati
 
 // stops maps the name of each screenshot to the console page that it shows.
 var stops = map[string]string{
-	"overview": "", "dead-letters": "dead-letters", "places": "messages", "messages": "messages?name=orders", "entries": "messages?name=clicks:eu",
-	"groups": "groups", "group": "group?name=billing", "redis-group": "group?name=ranking&stream=clicks:eu",
-	"queues": "queues", "queue": "queue?name=payments", "long-name": "queue?name=" + longName, "topics": "topics", "topic": "topic?name=orders",
-	"exchanges": "exchanges", "exchange": "exchange?name=amq.topic", "connections": "connections", "users": "users", "node": "node",
+	"overview":     "",
+	"dead-letters": "dead-letters",
+	"places":       "messages",
+	"messages":     "messages?name=orders",
+	"entries":      "messages?name=clicks:eu",
+	"groups":       "groups",
+	"group":        "group?name=billing",
+	"redis-group":  "group?name=ranking&stream=clicks:eu",
+	"queues":       "queues",
+	"queue":        "queue?name=payments",
+	"long-name":    "queue?name=" + longName,
+	"topics":       "topics",
+	"topic":        "topic?name=orders",
+	"exchanges":    "exchanges",
+	"exchange":     "exchange?name=amq.topic",
+	"connections":  "connections",
+	"users":        "users",
+	"node":         "node",
 }
 
 // TestTour takes pictures of every page: of an empty server, under traffic, on a phone and
@@ -128,10 +142,16 @@ func redisTraffic(t *testing.T, s *harness.Server) {
 	t.Cleanup(func() { _ = c.Close() })
 	check(t, c.XGroupCreateMkStream(t.Context(), "clicks:eu", "ranking", "0").Err())
 	repeat(t, func(i int) error {
-		if err := c.XAdd(t.Context(), &redis.XAddArgs{Stream: "clicks:eu", Values: []any{"page", "/mugs", "user", i}}).Err(); err != nil || i%3 != 0 {
+		err := c.XAdd(t.Context(), &redis.XAddArgs{Stream: "clicks:eu", Values: []any{"page", "/mugs", "user", i}}).Err()
+		if err != nil || i%3 != 0 {
 			return err
 		}
-		return c.XReadGroup(t.Context(), &redis.XReadGroupArgs{Group: "ranking", Consumer: "ranker-1", Streams: []string{"clicks:eu", ">"}, Count: 1}).Err()
+		return c.XReadGroup(t.Context(), &redis.XReadGroupArgs{
+			Group:    "ranking",
+			Consumer: "ranker-1",
+			Streams:  []string{"clicks:eu", ">"},
+			Count:    1,
+		}).Err()
 	})
 }
 

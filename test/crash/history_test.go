@@ -80,7 +80,8 @@ func (h *history) acknowledged(partition int32, offset int64, p payload) {
 	defer h.mu.Unlock()
 	h.acked.put(place{partition, offset}, p)
 	h.total++
-	if h.left--; h.left == 0 {
+	h.left--
+	if h.left == 0 {
 		close(h.goal)
 	}
 }

@@ -37,7 +37,8 @@ func startGateway(t testing.TB, flags []string) *Server {
 	if code != 0 {
 		t.Fatalf("cluster invite: %s", errs)
 	}
-	s := StartIn(t, t.TempDir(), append(slices.Clone(flags), "--cluster-gateway", "--cluster-join", strings.TrimSpace(token), "--cluster-listen", Reserve(t))...)
+	s := StartIn(t, t.TempDir(), append(slices.Clone(flags), "--cluster-gateway",
+		"--cluster-join", strings.TrimSpace(token), "--cluster-listen", Reserve(t))...)
 	s.dataNode = data
 	s.awaitInSync()
 	return s

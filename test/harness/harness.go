@@ -163,7 +163,8 @@ func (s *Server) TryRestart() error {
 	}
 	args := append([]string{
 		"serve", "--data-dir", filepath.Join(s.dir, "data"),
-		"--kafka-listen", address("kafka"), "--amqp-listen", address("amqp"), "--aws-listen", address("aws"), "--redis-listen", address("redis"), "--http-listen", address("http"),
+		"--kafka-listen", address("kafka"), "--amqp-listen", address("amqp"), "--aws-listen", address("aws"),
+		"--redis-listen", address("redis"), "--http-listen", address("http"),
 	}, s.args...)
 	for option, name := range map[string]string{WithMQTT: "mqtt", WithSTOMP: "stomp"} {
 		if i := slices.Index(args, option); i >= 0 {
@@ -288,7 +289,8 @@ func (s *Server) TryStop() error {
 	}
 	select {
 	case err := <-s.ended:
-		if s.cmd = nil; err != nil {
+		s.cmd = nil
+		if err != nil {
 			return fmt.Errorf("the server did not end well: %w", err)
 		}
 		return nil
@@ -375,7 +377,8 @@ func (t *tail) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	line := bytes.LastIndexByte(t.buf, '\n') + 1
-	if t.buf = append(t.buf, b...); t.panic == "" {
+	t.buf = append(t.buf, b...)
+	if t.panic == "" {
 		t.panic = findPanic(t.buf[line:])
 	}
 	if len(t.buf) > 2*tailBytes {

@@ -62,7 +62,8 @@ func (c SQL) post(path string, body, answer any) error {
 	if err != nil {
 		return fmt.Errorf("creating the request: %w", err)
 	}
-	if request.Header.Set("Accept", "application/json"); c.User != "" {
+	request.Header.Set("Accept", "application/json")
+	if c.User != "" {
 		request.SetBasicAuth(c.User, c.Password)
 	}
 	response, err := cmp.Or(c.Client, http.DefaultClient).Do(request)

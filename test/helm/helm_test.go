@@ -57,7 +57,14 @@ func helm(t *testing.T, args ...string) (string, error) {
 }
 
 func TestLint(t *testing.T) {
-	for _, values := range []string{"replicas=1", "replicas=9,antiAffinity=preferred", everything, everything + ",scaleDownFrom=5,upgradeWait=always", "global.team=a,enabled=true,zones=null,upgradeWait=null", "strictValues=false,stray=1"} {
+	for _, values := range []string{
+		"replicas=1",
+		"replicas=9,antiAffinity=preferred",
+		everything,
+		everything + ",scaleDownFrom=5,upgradeWait=always",
+		"global.team=a,enabled=true,zones=null,upgradeWait=null",
+		"strictValues=false,stray=1",
+	} {
 		if out, err := helm(t, "lint", "--strict", chart, "--set", "strictValues=true,"+values); err != nil {
 			t.Errorf("%s: %s", values, out)
 		}
@@ -93,7 +100,14 @@ func TestRefusedValues(t *testing.T) {
 func TestRenderedValues(t *testing.T) {
 	out, err := helm(t, "template", "123", chart, "--set", "settings.insecure=false", "--set-string", "serviceMonitor.enabled=false")
 	check(t, err)
-	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "port: 8088": true, "kind: ServiceMonitor": false, "kind: Job": false} {
+	for text, want := range map[string]bool{
+		"--insecure=false":     true,
+		`instance: "123"`:      true,
+		"port: 8081":           true,
+		"port: 8088":           true,
+		"kind: ServiceMonitor": false,
+		"kind: Job":            false,
+	} {
 		if strings.Contains(out, text) != want {
 			t.Errorf("the manifest contains %q: want %t", text, want)
 		}
@@ -260,7 +274,8 @@ func (k *kubelet) start(pod string, spec *podSpec) *exec.Cmd {
 		env[match[1]] = match[2]
 	}
 	for _, e := range container.Env {
-		switch env[e.Name] = expand(e.Value); {
+		env[e.Name] = expand(e.Value)
+		switch {
 		case e.From.Field != nil:
 			env[e.Name] = k.field(pod, e.From.Field.Path)
 		case e.From.Secret != nil:
@@ -374,7 +389,8 @@ func TestThreePodsFormACluster(t *testing.T) {
 		await(t, client, "https://"+k.address(pod, "15671")+"/v1/queues", http.StatusUnauthorized, "")
 	}
 	producer, err := kgo.NewClient(kgo.SeedBrokers(k.address("mq-polylog-1", "9093")), kgo.DialTLSConfig(ca.Client()),
-		kgo.SASL(plain.Auth{User: "ann", Pass: "pass:word"}.AsMechanism()), kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(2*time.Minute))
+		kgo.SASL(plain.Auth{User: "ann", Pass: "pass:word"}.AsMechanism()),
+		kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(2*time.Minute))
 	check(t, err)
 	defer producer.Close()
 	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())

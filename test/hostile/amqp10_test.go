@@ -101,7 +101,8 @@ func (f *flood) neverRead(ctx context.Context, what string, script []byte) {
 	var most int64
 	steady := 0
 	m := f.serveUntil(ctx, "the consumers are stalled", func(m nodeMemory) bool {
-		if steady++; m.Answers.ReservedBytes > most {
+		steady++
+		if m.Answers.ReservedBytes > most {
 			most, steady = m.Answers.ReservedBytes, 0
 		}
 		return most > largeBytes && steady >= 10

@@ -23,7 +23,8 @@ func TestIdleClientsLeaveTheLogItsFiles(t *testing.T) {
 	}
 	t.Setenv("POLYLOG_BINARY", frugal)
 	s := harness.Start(t)
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("much"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("much"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Fatal(err)
 	}

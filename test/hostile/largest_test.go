@@ -32,7 +32,8 @@ func TestLargestMessages(t *testing.T) {
 	}
 	checkPeak := func(step string) {
 		peak := peakMemory(t, s)
-		if t.Logf("%s: %d MiB at the peak", step, peak>>20); peak > containerBytes {
+		t.Logf("%s: %d MiB at the peak", step, peak>>20)
+		if peak > containerBytes {
 			t.Error("the server exceeded its memory limit")
 		}
 	}

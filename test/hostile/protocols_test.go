@@ -151,7 +151,8 @@ func amqpFrame(b []byte, kind, channel byte, parts ...string) []byte {
 
 // amqpOpen logs in without heartbeats, and opens channel 1.
 func amqpOpen() []byte {
-	b := amqpFrame([]byte("AMQP\x00\x00\x09\x01"), 1, 0, "\x00\x0a\x00\x0b", "\x00\x00\x00\x00", "\x05PLAIN", "\x00\x00\x00\x0c\x00guest\x00guest", "\x05en_US")
+	b := amqpFrame([]byte("AMQP\x00\x00\x09\x01"), 1, 0, "\x00\x0a\x00\x0b",
+		"\x00\x00\x00\x00", "\x05PLAIN", "\x00\x00\x00\x0c\x00guest\x00guest", "\x05en_US")
 	b = amqpFrame(b, 1, 0, "\x00\x0a\x00\x1f", "\x00\x08", "\x00\x02\x00\x00", "\x00\x00") // tune-ok
 	b = amqpFrame(b, 1, 0, "\x00\x0a\x00\x28", "\x01/", "\x00\x00")                        // connection.open
 	return amqpFrame(b, 1, 1, "\x00\x14\x00\x0a\x00")
@@ -173,7 +174,8 @@ func (c *amqpClient) largeAnswer() []byte {
 		c.must(c.publish(bait, make([]byte, largeBytes)))
 	}
 	b := amqpFrame(amqpOpen(), 1, 1, "\x00\x3c\x00\x0a", "\x00\x00\x00\x00", "\x00\x64", "\x00") // basic.qos
-	return amqpFrame(b, 1, 1, "\x00\x3c\x00\x14\x00\x00", "\x04"+bait, "\x00", "\x00", "\x00\x00\x00\x1a", "\x0fx-stream-offset", "S\x00\x00\x00\x05first")
+	return amqpFrame(b, 1, 1, "\x00\x3c\x00\x14\x00\x00", "\x04"+bait, "\x00",
+		"\x00", "\x00\x00\x00\x1a", "\x0fx-stream-offset", "S\x00\x00\x00\x05first")
 }
 
 type redisClient struct {
@@ -204,7 +206,8 @@ func (c *redisClient) roundTrip(size int) error {
 }
 
 func (*redisClient) unfinishedRequest() []byte {
-	return unfinished(fmt.Appendf(nil, "*5\r\n$4\r\nXADD\r\n$4\r\n%s\r\n$1\r\n*\r\n$1\r\nv\r\n$%d\r\n%s", bait, largeBytes, strings.Repeat("x", largeBytes)))
+	return unfinished(fmt.Appendf(nil, "*5\r\n$4\r\nXADD\r\n$4\r\n%s\r\n$1\r\n*\r\n$1\r\nv\r\n$%d\r\n%s",
+		bait, largeBytes, strings.Repeat("x", largeBytes)))
 }
 
 func (c *redisClient) largeAnswer() []byte {
@@ -295,7 +298,8 @@ func (c *awsClient) roundTrip(size int) error {
 		return err
 	}
 	a, err := c.call("GetRecords", getRecords(c.iterator))
-	if c.iterator = a.NextShardIterator; err != nil || len(a.Records) != 1 {
+	c.iterator = a.NextShardIterator
+	if err != nil || len(a.Records) != 1 {
 		return errors.Join(fmt.Errorf("%d records came back", len(a.Records)), err)
 	}
 	return cameBack(size, len(a.Records[0].Data))

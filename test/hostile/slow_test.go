@@ -44,7 +44,8 @@ func TestSlowClients(t *testing.T) { //nolint:tparallel // it sets the environme
 			if connect == nil {
 				t.Fatalf("the server has a listener for %s: add it to protocols", name)
 			}
-			s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB", "--http-max-connections", "10000", "--connect-listen", "127.0.0.1:0",
+			s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB",
+				"--http-max-connections", "10000", "--connect-listen", "127.0.0.1:0",
 				harness.WithMQTT, harness.WithSTOMP)
 			ctx, cancel := context.WithTimeout(t.Context(), giveUpTime)
 			defer cancel()
@@ -229,7 +230,8 @@ func TestLargePublishers(t *testing.T) {
 	}
 	publishers.Wait()
 	peak := peakMemory(t, s)
-	if t.Logf("%d MiB at the peak", peak>>20); peak > containerBytes {
+	t.Logf("%d MiB at the peak", peak>>20)
+	if peak > containerBytes {
 		t.Error("the server exceeded its memory limit")
 	}
 	for limit, ready := range map[string]bool{"1MiB": false, "0%": true, "307MiB": true} {

@@ -113,7 +113,11 @@ func TestEmptyArraysAndNames(t *testing.T) {
 
 	describe := kmsg.NewPtrDescribeConfigsRequest()
 	for _, names := range [][]string{nil, {}, {"retention.ms"}} {
-		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", ConfigNames: names}}
+		describe.Resources = []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: "t",
+			ConfigNames:  names,
+		}}
 		got := request[*kmsg.DescribeConfigsResponse](t, c, describe).Resources[0]
 		if n := len(got.Configs); got.ErrorCode != 0 || len(names) == 0 && n < 30 || len(names) == 1 && n != 1 {
 			t.Errorf("settings named %q: %d, code %d", names, n, got.ErrorCode)
@@ -219,7 +223,8 @@ func TestAbortedRecordsStayHidden(t *testing.T) {
 	end(kgo.TryAbort, "aborted-2")
 	s.Kill()
 	s.Restart()
-	reader := newClient(t, s, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader := newClient(t, s, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	produce(t, newClient(t, s), "t", "last", 1)
 	seen := consume(t, reader, 5)
 	for _, v := range []string{"committed", "beside-aborted-1-0", "beside-committed-0", "beside-aborted-2-0", "last-0"} {

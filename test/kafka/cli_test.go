@@ -108,7 +108,8 @@ func expectRefusal(t *testing.T, folder string, want ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, harness.Binary(t), "serve", "--data-dir", folder, "--kafka-listen", "127.0.0.1:0", "--amqp-listen", "", "--registry-listen", "", "--sql-listen", "", "--http-listen", "")
+	cmd := exec.CommandContext(ctx, harness.Binary(t), "serve", "--data-dir", folder, "--kafka-listen", "127.0.0.1:0",
+		"--amqp-listen", "", "--registry-listen", "", "--sql-listen", "", "--http-listen", "")
 	cmd.Stderr = &errs
 	_ = cmd.Run()
 	expectMentions(t, folder, errs.String(), cmd.ProcessState.ExitCode(), want...)

@@ -32,7 +32,8 @@ func TestDiskFull(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _ = resp.Body.Close(); resp.StatusCode != want {
+		_ = resp.Body.Close()
+		if resp.StatusCode != want {
 			t.Errorf("/readyz?for=%s answers %s on a full disk", clients, resp.Status)
 		}
 	}

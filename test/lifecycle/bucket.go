@@ -73,7 +73,8 @@ func (b *bucket) nextFailure() int {
 		return 0
 	}
 	index := b.requests % 5
-	if b.requests++; index == 0 {
+	b.requests++
+	if index == 0 {
 		b.unlucky = b.random.IntN(5)
 	}
 	if index != b.unlucky {

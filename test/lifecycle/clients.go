@@ -93,6 +93,13 @@ func (n *node) kinesis() *kinesis.Client {
 // signer dates signatures by the shop's clock, which a long stop moves ahead of the real one.
 type signer func() time.Time
 
-func (now signer) SignHTTP(ctx context.Context, key aws.Credentials, r *http.Request, hash, service, region string, _ time.Time, more ...func(*v4.SignerOptions)) error {
+func (now signer) SignHTTP(
+	ctx context.Context,
+	key aws.Credentials,
+	r *http.Request,
+	hash, service, region string,
+	_ time.Time,
+	more ...func(*v4.SignerOptions),
+) error {
 	return v4.NewSigner().SignHTTP(ctx, key, r, hash, service, region, now(), more...)
 }

@@ -48,7 +48,8 @@ func postgresFailover(w *world) {
 
 	n.run("connector delete %s --forget", prices)
 	w.await(func() error {
-		_, err := w.database.Query(w.Context(), "reports", fmt.Sprintf("DROP PUBLICATION %s; DROP TABLE %[1]s; SELECT pg_drop_replication_slot('%[1]s')", prices))
+		_, err := w.database.Query(w.Context(), "reports",
+			fmt.Sprintf("DROP PUBLICATION %s; DROP TABLE %[1]s; SELECT pg_drop_replication_slot('%[1]s')", prices))
 		return err
 	})
 	n.run("topic delete %s.public.%[1]s", prices)

@@ -20,7 +20,8 @@ func slowConsumer(w *world) {
 	const partitions, each, consumed = 6, 20, 5
 	name, n := w.temporaryName(), w.victim()
 	n.run("topic create %s --partitions %d", name, partitions)
-	client, err := w.kafka(w.nodes, kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := w.kafka(w.nodes, kgo.ConsumerGroup(name), kgo.ConsumeTopics(name),
+		kgo.DisableAutoCommit(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	w.check(err)
 	defer client.Close()
 	var records []*kgo.Record
@@ -71,7 +72,10 @@ func (w *world) awaitFigures(group string, want figures) {
 				return err
 			}
 			found["the command line at "+n.String()], found["the API at "+n.String()] = described, api
-			found["the console at "+n.String()] = figures{sumMatches(page, `data-l="records">([\d,]+)<`), sumMatches(page, `data-l="missed">([\d,]+)<`)}
+			found["the console at "+n.String()] = figures{
+				sumMatches(page, `data-l="records">([\d,]+)<`),
+				sumMatches(page, `data-l="missed">([\d,]+)<`),
+			}
 			exported.Lag += sumMatches(metrics, `polylog_group_lag_records\{group="`+group+`".*\} (\d+)`)
 			exported.Missed += sumMatches(metrics, `polylog_group_missed_records\{group="`+group+`".*\} (\d+)`)
 		}

@@ -42,7 +42,8 @@ func restore(w *world) {
 	w.stopClients()
 
 	before := w.bucket.setFlaky(true)
-	w.startCluster("", "--restore-from", w.bucket.tierURL(mainSite), "--restore-mode=take-over", "--restore-timeline", cut.Timeline, "--restore-at", cut.Time)
+	w.startCluster("", "--restore-from", w.bucket.tierURL(mainSite),
+		"--restore-mode=take-over", "--restore-timeline", cut.Timeline, "--restore-at", cut.Time)
 	failed := w.bucket.setFlaky(false) - before
 	first.awaitReport("backup")
 	reported := restoredCut.FindStringSubmatch(first.Log())

@@ -178,7 +178,8 @@ func (n *node) acknowledgeGap(source string) {
 	n.w.await(func() error {
 		var status []byte
 		err := n.get("/v1/connect/connectors/"+source+"/status", &status)
-		if setting = gapCode.Find(status); err == nil && setting == nil {
+		setting = gapCode.Find(status)
+		if err == nil && setting == nil {
 			err = fmt.Errorf("the source %s warns of no gap: %s", source, status)
 		}
 		return err

@@ -34,7 +34,8 @@ func deleteAndRestore(w *world) {
 	w.await(func() error {
 		var mirror struct{ Topics []apitypes.MirrorTopic }
 		err := w.standby.get("/v1/mirrors/main", &mirror)
-		if stopped := slices.DeleteFunc(mirror.Topics, func(t apitypes.MirrorTopic) bool { return t.State != apitypes.TopicStopped }); err == nil && len(stopped) != 2 {
+		stopped := slices.DeleteFunc(mirror.Topics, func(t apitypes.MirrorTopic) bool { return t.State != apitypes.TopicStopped })
+		if err == nil && len(stopped) != 2 {
 			err = fmt.Errorf("the mirror has stopped %+v, not the topic and the queue", stopped)
 		}
 		return err

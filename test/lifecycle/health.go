@@ -55,7 +55,8 @@ func (n *node) awaitReport(check string) {
 	n.w.Helper()
 	var problems []string
 	n.w.await(func() (err error) {
-		if problems, err = n.problems(check); err == nil && len(problems) == 0 {
+		problems, err = n.problems(check)
+		if err == nil && len(problems) == 0 {
 			return fmt.Errorf("the health check %s of %s stays ok", check, n)
 		}
 		return err

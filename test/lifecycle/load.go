@@ -100,7 +100,8 @@ func (w *world) awaitWrites(count int64, sources ...string) {
 	w.await(func() error {
 		for _, source := range sources {
 			if _, now := w.ledger.Count(source); now < before[source]+count {
-				return fmt.Errorf("only %d of %d %s were acknowledged; the latest error: %v", now-before[source], count, source, w.producers.latestFailure(source))
+				return fmt.Errorf("only %d of %d %s were acknowledged; the latest error: %v",
+					now-before[source], count, source, w.producers.latestFailure(source))
 			}
 		}
 		return nil

@@ -50,7 +50,8 @@ func (w *world) newNode(administrator string) *node {
 		w: w, administrator: administrator, clockFile: filepath.Join(w.TempDir(), "shift"),
 		peerAddress: harness.Reserve(w), mqttAddress: harness.Reserve(w), tls: map[string]string{},
 	}
-	if n.disk, w.noSmallDisks = harness.TrySmallDisk(w, diskSize); w.noSmallDisks != nil {
+	n.disk, w.noSmallDisks = harness.TrySmallDisk(w, diskSize)
+	if w.noSmallDisks != nil {
 		n.disk = w.TempDir()
 	}
 	for _, protocol := range []string{"kafka", "amqp", "aws", "redis", "http"} {
@@ -70,7 +71,9 @@ func (n *node) install(binary string, more ...string) {
 	if n.w.options.Soak > 0 {
 		cache = "8MiB"
 	}
-	flags := []string{"--data-shards=3", fmt.Sprintf("--memory-refuse-above=%dB", memoryLimit*6/10), "--memory-cache", cache, "--trash-retention=5m"}
+	flags := []string{
+		"--data-shards=3", fmt.Sprintf("--memory-refuse-above=%dB", memoryLimit*6/10), "--memory-cache", cache, "--trash-retention=5m",
+	}
 	for protocol, address := range n.tls {
 		flags = append(flags, n.w.authority.Flags(protocol, false)...)
 		flags = append(flags, "--"+protocol+"-tls-listen="+address)
@@ -109,7 +112,8 @@ func (n *node) checkPeakMemory() {
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int64
 	_, err = fmt.Sscan(peak, &kib)
-	if n.w.check(err); kib<<10 > memoryLimit {
+	n.w.check(err)
+	if kib<<10 > memoryLimit {
 		n.w.Fatalf("%s has used %d MiB of memory, which is over its limit", n, kib>>10)
 	}
 }

@@ -47,7 +47,12 @@ const (
 // produce sends a source's next rows at every pace, and records the answers in the ledger. The function
 // size returns how many rows to send from an id on. A request that is under way when ctx ends is completed.
 // If only a part of a request fails, send marks the other rows as acknowledged.
-func (w *world) produce(ctx context.Context, source string, size func(next int64) int64, send func(context.Context, []judge.Write) error) error {
+func (w *world) produce(
+	ctx context.Context,
+	source string,
+	size func(next int64) int64,
+	send func(context.Context, []judge.Write) error,
+) error {
 	next, _ := w.ledger.Count(source)
 	for ; ctx.Err() == nil; pause(ctx) {
 		var rows []judge.Write
@@ -74,7 +79,9 @@ func (w *world) produce(ctx context.Context, source string, size func(next int64
 
 // produceSingly is produce with one row in each request.
 func (w *world) produceSingly(ctx context.Context, source string, send func(context.Context, judge.Write) error) error {
-	return w.produce(ctx, source, func(int64) int64 { return 1 }, func(ctx context.Context, rows []judge.Write) error { return send(ctx, rows[0]) })
+	return w.produce(ctx, source, func(int64) int64 { return 1 }, func(ctx context.Context, rows []judge.Write) error {
+		return send(ctx, rows[0])
+	})
 }
 
 func (w *world) placeOrders(ctx context.Context) error {
@@ -98,7 +105,8 @@ func (w *world) placeOrders(ctx context.Context) error {
 }
 
 func (w *world) payOrders(ctx context.Context) error {
-	client, err := w.kafka(w.nodes, kgo.DefaultProduceTopic("payments"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMaxAge(time.Second))
+	client, err := w.kafka(w.nodes, kgo.DefaultProduceTopic("payments"),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMaxAge(time.Second))
 	if err != nil {
 		return err
 	}
@@ -128,7 +136,9 @@ func (w *world) click(ctx context.Context) error {
 	client := w.anyNode().kinesis()
 	return w.produceSingly(ctx, "clicks", func(ctx context.Context, c judge.Write) error {
 		_, err := client.PutRecord(ctx, &kinesis.PutRecordInput{
-			StreamName: new("clicks"), PartitionKey: new(fmt.Sprint(c.ID)), Data: fmt.Appendf(nil, `{"id":%d,"page":%q,"millis":%d}`, c.ID, c.Key, c.Amount),
+			StreamName:   new("clicks"),
+			PartitionKey: new(fmt.Sprint(c.ID)),
+			Data:         fmt.Appendf(nil, `{"id":%d,"page":%q,"millis":%d}`, c.ID, c.Key, c.Amount),
 		})
 		return err
 	})

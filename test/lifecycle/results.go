@@ -31,7 +31,8 @@ var (
 func (w *world) readResults() (_ map[string]judge.Table, failed error) {
 	found := map[string]judge.Table{}
 	add := func(name string, rows []judge.Row, err error) {
-		if found[name] = (judge.Table{Rows: rows}); err != nil {
+		found[name] = judge.Table{Rows: rows}
+		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("reading %s: %w", name, err))
 		}
 	}
@@ -90,7 +91,8 @@ func (n *node) readTopic(topic string) (rows []judge.Row, err error) {
 	for int64(len(rows)) < count {
 		ctx, cancel := context.WithTimeout(n.w.Context(), requestTime)
 		fetches := client.PollFetches(ctx)
-		if cancel(); fetches.Err() != nil {
+		cancel()
+		if fetches.Err() != nil {
 			return nil, fmt.Errorf("after %d of %d records of %+v, up to the offsets %v: %w", len(rows), count, partitions, next, fetches.Err())
 		}
 		for r := range fetches.RecordsAll() {

@@ -53,7 +53,8 @@ func Run(t *testing.T, o Options) {
 			causes := &recorder{T: t}
 			t.Cleanup(func() {
 				if t.Failed() {
-					failed.add(fmt.Sprintf("%s\nto replay: make lifecycle SEED=%d NODES=%d EVENT=%s FOR=%s", causes, o.Seed, nodes, strings.Join(o.Events, ","), o.Soak))
+					failed.add(fmt.Sprintf("%s\nto replay: make lifecycle SEED=%d NODES=%d EVENT=%s FOR=%s",
+						causes, o.Seed, nodes, strings.Join(o.Events, ","), o.Soak))
 				}
 			})
 			binary := ""
@@ -139,7 +140,8 @@ func (w *world) apply(e event) {
 	}
 	took := time.Since(began)
 	w.checkpoint()
-	w.Logf("%s: passed in %.1fs, checkpoint %.1fs; acknowledged so far: %s", e.name, took.Seconds(), (time.Since(began) - took).Seconds(), w.totals())
+	w.Logf("%s: passed in %.1fs, checkpoint %.1fs; acknowledged so far: %s",
+		e.name, took.Seconds(), (time.Since(began) - took).Seconds(), w.totals())
 	if e.undo != nil {
 		w.apply(*e.undo)
 	}

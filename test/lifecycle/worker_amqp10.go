@@ -20,7 +20,8 @@ var errUnconfirmed = errors.New("the outcome is not confirmed")
 func (w *world) workAMQP10(ctx context.Context) error {
 	setup, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	conn, err := amqp10.Dial(setup, "amqps://"+dispatchTeam+":"+password+"@"+w.anyNode().tls["amqp"], &amqp10.ConnOptions{TLSConfig: w.authority.Client()})
+	conn, err := amqp10.Dial(setup, "amqps://"+dispatchTeam+":"+password+"@"+w.anyNode().tls["amqp"],
+		&amqp10.ConnOptions{TLSConfig: w.authority.Client()})
 	if err != nil {
 		return err
 	}

@@ -106,7 +106,8 @@ func (n *node) awaitDrained(queue string) {
 			}
 			length := q.Ready + q.Unacked + q.Scheduled + q.Dying
 			if q.Unknown || length >= shortest {
-				return fmt.Errorf("the queue %s at %s does not get shorter: %+v; its worker's latest error: %v", queue, n, q, n.w.workers.latestFailure(queue))
+				return fmt.Errorf("the queue %s at %s does not get shorter: %+v; its worker's latest error: %v",
+					queue, n, q, n.w.workers.latestFailure(queue))
 			}
 			shortest = length
 			return nil

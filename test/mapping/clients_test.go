@@ -83,7 +83,8 @@ func (c *clients) compare(m *message, reader, got, want string) {
 	}
 	c.t.Errorf("seed %d: %s wrote %s %s %v, forwarded with %v\n%s reads %s\nwant %s",
 		*seed, m.writer, show(m.key), show(m.body), showHeaders(m.headers), showHeaders(m.added), reader, got, want)
-	if c.wrong++; c.wrong == 10 {
+	c.wrong++
+	if c.wrong == 10 {
 		c.t.FailNow()
 	}
 }
@@ -130,7 +131,11 @@ func (c *clients) write(to string, m *message) {
 }
 
 func sendInput(url *string, m *message) *sqs.SendMessageInput {
-	in := &sqs.SendMessageInput{QueueUrl: url, MessageBody: aws.String(string(m.body)), MessageAttributes: map[string]sqstypes.MessageAttributeValue{}}
+	in := &sqs.SendMessageInput{
+		QueueUrl:          url,
+		MessageBody:       aws.String(string(m.body)),
+		MessageAttributes: map[string]sqstypes.MessageAttributeValue{},
+	}
 	if m.key != nil {
 		in.MessageGroupId = aws.String(string(m.key))
 	}
@@ -190,7 +195,8 @@ func (c *clients) readAMQP(from string, want []*message) {
 
 func (c *clients) readRedis(from string, want []*message) {
 	entries, err := c.redis.Do(c.ctx, "XRANGE", from, "-", "+").Slice()
-	if c.check(err); len(entries) != len(want) {
+	c.check(err)
+	if len(entries) != len(want) {
 		c.t.Fatalf("%s has %d entries, want %d", from, len(entries), len(want))
 	}
 	for i, m := range want {
@@ -229,7 +235,8 @@ func (c *clients) readSQS(from string, want []*message) {
 			for name, v := range got.MessageAttributes {
 				attributes[name] = *v.DataType + " " + aws.ToString(v.StringValue) + string(v.BinaryValue)
 			}
-			c.compare(want[i], "sqs", fmt.Sprintf("%q %q %q", aws.ToString(got.Body), got.Attributes["MessageGroupId"], attributes), want[i].wantSQS())
+			c.compare(want[i], "sqs",
+				fmt.Sprintf("%q %q %q", aws.ToString(got.Body), got.Attributes["MessageGroupId"], attributes), want[i].wantSQS())
 		}
 		want = want[len(out.Messages):]
 	}

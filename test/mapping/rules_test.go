@@ -31,7 +31,9 @@ type message struct {
 }
 
 func internal(name string) bool {
-	return slices.Contains([]string{"amqp.properties", "amqp.sections", "amqp.bcc", "sqs.types", "sqs.types:named", "redis.fields", "polylog.origin"}, name)
+	return slices.Contains([]string{
+		"amqp.properties", "amqp.sections", "amqp.bcc", "sqs.types", "sqs.types:named", "redis.fields", "polylog.origin",
+	}, name)
 }
 
 func isAMQP(writer string) bool { return writer == "amqp" || writer == "amqp10" }
@@ -102,7 +104,11 @@ func (m *message) wantStored(destination string) string {
 	headers := m.headers
 	switch m.writer {
 	case "amqp", "amqp10":
-		headers = []header{{Key: "amqp.exchange", Value: []byte{}}, {Key: "amqp.routing-key", Value: []byte(destination)}, {Key: "amqp.properties"}}
+		headers = []header{
+			{Key: "amqp.exchange", Value: []byte{}},
+			{Key: "amqp.routing-key", Value: []byte(destination)},
+			{Key: "amqp.properties"},
+		}
 		if m.writer == "amqp10" {
 			headers = append(headers, header{Key: "amqp.sections"})
 		}
@@ -298,7 +304,8 @@ func (m *message) wantSQS() string {
 	}
 	for _, h := range headers {
 		_, repeated := attributes[h.Key]
-		if !repeated && len(h.Value) > 0 && len(h.Key) <= 256 && attributeName.MatchString(h.Key) && !internal(h.Key) && !strings.HasPrefix(h.Key, "amqp.") {
+		if !repeated && len(h.Value) > 0 && len(h.Key) <= 256 && attributeName.MatchString(h.Key) &&
+			!internal(h.Key) && !strings.HasPrefix(h.Key, "amqp.") {
 			attributes[h.Key] = showAttribute(h.Value)
 		}
 	}

@@ -65,7 +65,8 @@ func TestAWSClientsContinue(t *testing.T) {
 	source.signed("dynamodb", "CreateTable", `{"TableName": "billing", "BillingMode": "PAY_PER_REQUEST",
 		"KeySchema": [{"AttributeName": "leaseKey", "KeyType": "HASH"}], "AttributeDefinitions": [{"AttributeName": "leaseKey", "AttributeType": "S"}]}`)
 	put := func(data string) string {
-		return field(t, "SequenceNumber", source.signed("kinesis", "PutRecord", `{"StreamName": "orders", "PartitionKey": "k", "Data": "`+data+`"}`))
+		return field(t, "SequenceNumber",
+			source.signed("kinesis", "PutRecord", `{"StreamName": "orders", "PartitionKey": "k", "Data": "`+data+`"}`))
 	}
 	checkpoint := func(n node, at string) string {
 		return n.signed("dynamodb", "PutItem", `{"TableName": "billing", "Item": {"leaseKey": {"S": "0"}, "checkpoint": {"S": "`+at+`"}}}`)
@@ -80,7 +81,8 @@ func TestAWSClientsContinue(t *testing.T) {
 	target.mirror(source.HTTP(), "--max-rate", "1") // it copies the first record, and then waits for hours
 	await(t, func() string {
 		m := target.status()
-		return unless(m.Items != nil && m.Items.HeldBy == "orders" && m.Items.At == nil && len(m.Topics) == 2 && m.LagRecords >= 3, "the items do not wait: %+v", m)
+		return unless(m.Items != nil && m.Items.HeldBy == "orders" && m.Items.At == nil && len(m.Topics) == 2 && m.LagRecords >= 3,
+			"the items do not wait: %+v", m)
 	})
 	if out := target.signed("dynamodb", "GetItem", lease); !strings.Contains(out, "ResourceNotFound") {
 		t.Errorf("the checkpoint is ahead of the records: %s", out)
@@ -95,7 +97,8 @@ func TestAWSClientsContinue(t *testing.T) {
 	target.awaitItems()
 	await(t, func() string {
 		out := target.run("access-key list") + target.run("token list") + target.run("quota list")
-		return unless(strings.Contains(out, "111111") && !regexp.MustCompile("222222|333333|revoked|"+revoked).MatchString(out), "the credentials lag:\n%s", out)
+		return unless(strings.Contains(out, "111111") && !regexp.MustCompile("222222|333333|revoked|"+revoked).MatchString(out),
+			"the credentials lag:\n%s", out)
 	})
 	if out := checkpoint(target, "0"); !strings.Contains(out, "read-only mirror") {
 		t.Errorf("a checkpoint at the standby: %s", out)

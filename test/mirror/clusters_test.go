@@ -65,7 +65,8 @@ func TestClusters(t *testing.T) {
 				from.produce("plain", 8, 80)
 				await(t, func() string {
 					out, errs, _ := gateway.CLI("", "consume", "plain", "--exit", "--timeout", "2s")
-					return unless(strings.Count(out, "\n") == 80*round, "the copy has %d records: %s %+v", strings.Count(out, "\n"), errs, gateway.status())
+					return unless(strings.Count(out, "\n") == 80*round, "the copy has %d records: %s %+v",
+						strings.Count(out, "\n"), errs, gateway.status())
 				})
 			}
 			gateway.awaitTopic("plain", apitypes.TopicFollowing, "")
@@ -97,7 +98,8 @@ func TestClusters(t *testing.T) {
 				}
 			}
 			to := connectAll(t, target[1:])
-			if to.produce("plain", 8, 8); to.committed("billing") != "70 -1 note" {
+			to.produce("plain", 8, 8)
+			if to.committed("billing") != "70 -1 note" {
 				t.Errorf("the group has %q", to.committed("billing"))
 			}
 			doAll(t, gateway.redis(), "SET key 2")

@@ -216,7 +216,8 @@ func TestPositionsAndFailover(t *testing.T) {
 	target.awaitTopic("out", apitypes.MirrorPaused, "")
 	target.run("mirror failover " + name)
 	connect(t, target.Kafka()).produce("out", 1, 1)
-	if got, out := to.committed("worker"), target.run("consume out --exit --read-committed"); got != "10 -1 note" || strings.Count(out, "\n") != 1 {
+	got, out := to.committed("worker"), target.run("consume out --exit --read-committed")
+	if got != "10 -1 note" || strings.Count(out, "\n") != 1 {
 		t.Errorf("after the failover the offset is %q, and the output:\n%s", got, out)
 	}
 	for _, command := range deletions {
@@ -260,7 +261,8 @@ func TestPromote(t *testing.T) {
 	moved := make(chan kgo.ProduceResult)
 	go func() { moved <- to.ProduceSync(t.Context(), records("orders", 1, 1)...)[0] }()
 	target.awaitTopic("orders", apitypes.TopicPromoting, "open transaction")
-	if out := target.refuses("still waiting for 1 topic; orders", "mirror promote --timeout 3s "+name); !strings.HasPrefix(out, "waiting for 1 topic; orders: ") {
+	out := target.refuses("still waiting for 1 topic; orders", "mirror promote --timeout 3s "+name)
+	if !strings.HasPrefix(out, "waiting for 1 topic; orders: ") {
 		t.Errorf("without a terminal, the promotion shows:\n%s", out)
 	}
 	check(t, txn.EndTransaction(t.Context(), kgo.TryCommit))
@@ -329,7 +331,8 @@ func TestTopicsStop(t *testing.T) {
 	}
 	target.refuses("has stopped", "mirror promote "+name)
 	target.shows("GET", "/mirror?name="+name, "", "created again")
-	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_stopped{mirror="old",topic="gap",vhost="/"} 1`, "polylog_mirror_lag_seconds{")
+	target.shows("GET", "/metrics/per-object", "",
+		`polylog_mirror_stopped{mirror="old",topic="gap",vhost="/"} 1`, "polylog_mirror_lag_seconds{")
 
 	target.refuses("it is a read-only mirror", "topic trim gap --before 5")
 	target.awaitPrinted("has gone back", "check mirrors")

@@ -56,7 +56,8 @@ func TestCreateChecksTheSource(t *testing.T) {
 	source.run("permission allow copier describe --topic *")
 	printed.WriteString(target.refuses("permission Read", login+secret))
 	source.run("permission allow copier read describe-configs --topic *")
-	if out := target.run(login+secret, "--dry-run"); !strings.Contains(out, "would copy 1 topic") || !strings.Contains(out, "never taken over") {
+	out := target.run(login+secret, "--dry-run")
+	if !strings.Contains(out, "would copy 1 topic") || !strings.Contains(out, "never taken over") {
 		t.Errorf("the dry run prints:\n%s", out)
 	}
 	target.refuses("no mirror", "mirror status "+name)
@@ -72,7 +73,8 @@ func TestCreateChecksTheSource(t *testing.T) {
 	check(t, err)
 	printed.WriteString(target.run("mirror status") + target.run("mirror status "+name) + target.shows("GET", "/v1/mirrors", "", "copier") +
 		target.shows("GET", "/mirror?name="+name, "", "copier") + target.run("definitions export"))
-	if all := printed.String() + string(audited) + target.Log(); strings.Contains(all, secret) || !strings.Contains(string(audited), "dry run on mirror old") {
+	all := printed.String() + string(audited) + target.Log()
+	if strings.Contains(all, secret) || !strings.Contains(string(audited), "dry run on mirror old") {
 		t.Errorf("the password is shown, or the audit log lacks the dry run:\n%s", all)
 	}
 }

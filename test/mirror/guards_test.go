@@ -35,7 +35,8 @@ func TestClientsDeleteNoCopy(t *testing.T) {
 	source, target := start(t), start(t)
 	from := source.channel()
 	_, err := from.QueueDeclare("auto", true, true, false, false, nil)
-	check(t, errors.Join(err, from.ExchangeDeclare("events", "fanout", true, true, false, false, nil), from.QueueBind("auto", "", "events", false, nil)))
+	check(t, errors.Join(err, from.ExchangeDeclare("events", "fanout", true, true, false, false, nil),
+		from.QueueBind("auto", "", "events", false, nil)))
 	check(t, publish(t.Context(), from, "events", "", amqp.Publishing{Body: []byte("kept")}))
 	target.mirror(source.HTTP())
 	target.awaitTopic("auto", apitypes.TopicFollowing, "")
@@ -100,9 +101,11 @@ func TestAWSCopies(t *testing.T) {
 		"KeySchema": [{"AttributeName": "k", "KeyType": "HASH"}], "AttributeDefinitions": [{"AttributeName": "k", "AttributeType": "S"}]}`)
 	for _, created := range []string{"ks", "mixed"} {
 		source.signed("kinesis", "CreateStream", `{"StreamName": "`+created+`", "ShardCount": 1}`)
-		source.signed("kinesis", "SplitShard", `{"StreamName": "`+created+`", "ShardToSplit": `+shard+`0", "NewStartingHashKey": "170141183460469231731687303715884105728"}`)
+		source.signed("kinesis", "SplitShard", `{"StreamName": "`+created+`", "ShardToSplit": `+shard+
+			`0", "NewStartingHashKey": "170141183460469231731687303715884105728"}`)
 		for _, key := range "abcdef" {
-			field(t, "SequenceNumber", source.signed("kinesis", "PutRecord", `{"StreamName": "`+created+`", "PartitionKey": "`+string(key)+`", "Data": "AAAA"}`))
+			field(t, "SequenceNumber", source.signed("kinesis", "PutRecord",
+				`{"StreamName": "`+created+`", "PartitionKey": "`+string(key)+`", "Data": "AAAA"}`))
 		}
 	}
 	connect(t, source.Kafka()).produce("mixed", 2, 2)
@@ -124,7 +127,8 @@ func TestAWSCopies(t *testing.T) {
 	}
 	target.run("mirror failover " + name)
 	for merged, refused := range map[string]bool{"ks": false, "mixed": true} {
-		out := target.signed("kinesis", "MergeShards", `{"StreamName": "`+merged+`", "ShardToMerge": `+shard+`1", "AdjacentShardToMerge": `+shard+`2"}`)
+		out := target.signed("kinesis", "MergeShards",
+			`{"StreamName": "`+merged+`", "ShardToMerge": `+shard+`1", "AdjacentShardToMerge": `+shard+`2"}`)
 		if strings.Contains(out, "Exception") != refused || strings.Contains(out, "another protocol") != refused {
 			t.Errorf("merging the shards of %s: %s", merged, out)
 		}

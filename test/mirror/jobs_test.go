@@ -91,7 +91,8 @@ func TestStandbyStartsJobs(t *testing.T) {
 	shown := target.run("connector list") + target.run("mirror status "+name) + target.run("definitions export") +
 		target.shows("GET", "/mirror?name="+name, "", "Inactive jobs")
 	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_inactive_jobs{mirror="old"} 7`)
-	if strings.Contains(shown+target.Log(), secret) || strings.Contains(shown, "SELECT") || strings.Contains(target.run("connector list"), "hook") {
+	if strings.Contains(shown+target.Log(), secret) || strings.Contains(shown, "SELECT") ||
+		strings.Contains(target.run("connector list"), "hook") {
 		t.Errorf("a definition is shown, or has been executed:\n%s", shown)
 	}
 	source.Stop()
@@ -163,7 +164,8 @@ func TestMirrorWithoutDescribeConfigs(t *testing.T) {
 		source.run("topic create " + topic + " --partitions 1 -c cleanup.policy=compact")
 		source.pipe("key:value\n", "produce "+topic+" -k :")
 	}
-	target.prints("refuses DescribeConfigs for some topics (2", "mirror create "+name+" --interval 200ms --groups= --from-user copier:word --from "+source.Kafka())
+	target.prints("refuses DescribeConfigs for some topics (2",
+		"mirror create "+name+" --interval 200ms --groups= --from-user copier:word --from "+source.Kafka())
 	target.awaitTopic("later", apitypes.TopicFollowing, "other settings are not copied")
 	awaitEqual(connect(t, source.Kafka()), connect(t, target.Kafka()), "hidden")
 
@@ -174,7 +176,8 @@ func TestMirrorWithoutDescribeConfigs(t *testing.T) {
 		return unless(m.Problem() == "" && m.Topics[0].UnknownSettings && !m.Topics[1].UnknownSettings, "the status is %+v", m)
 	})
 	target.prints("'hidden' opens without the source's settings", "mirror failover "+name)
-	if out := target.run("topic describe hidden"); !strings.Contains(strings.Join(strings.Fields(strings.ReplaceAll(out, "=", " ")), " "), "retention.ms -1") {
+	out := target.run("topic describe hidden")
+	if !strings.Contains(strings.Join(strings.Fields(strings.ReplaceAll(out, "=", " ")), " "), "retention.ms -1") {
 		t.Errorf("the copy may lose records to retention:\n%s", out)
 	}
 }

@@ -29,7 +29,8 @@ const maxPause = 15 * time.Second
 // java returns a JVM that compiles little, since it lives briefly.
 func java(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "java", append([]string{
-		"-Xmx512M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", filepath.Join(*kafkaJars, "*"),
+		"-Xmx512M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", filepath.Join(*kafkaJars, "*"),
 	}, args...)...)
 	cmd.Stderr = os.Stderr
 	return cmd
@@ -101,7 +102,8 @@ func startShop(t *testing.T) shop {
 
 func (s shop) do(words ...any) (c shopCounts) {
 	s.t.Helper()
-	if fmt.Fprintln(s.in, words...); !s.answers.Scan() {
+	fmt.Fprintln(s.in, words...)
+	if !s.answers.Scan() {
 		s.t.Fatal("a Java client has failed")
 	}
 	check(s.t, json.Unmarshal(s.answers.Bytes(), &c))
@@ -164,7 +166,9 @@ func TestMoveFromKafka(t *testing.T) {
 	app.work()
 
 	next := guide(t, secured)
-	login := []string{"--from-user", "copier:" + secret, "--from-mechanism", "SCRAM-SHA-512", "--from-ca", ca.Path("ca"), "--acls", "--acl-users", "copier"}
+	login := []string{
+		"--from-user", "copier:" + secret, "--from-mechanism", "SCRAM-SHA-512", "--from-ca", ca.Path("ca"), "--acls", "--acl-users", "copier",
+	}
 	t.Log(target.run(next("--dry-run"), login...))
 	target.run(next("create"), login...)
 	topics := []string{"orders", "payments", "trimmed", "compacted"}
@@ -172,7 +176,8 @@ func TestMoveFromKafka(t *testing.T) {
 		target.awaitTopic(topic, apitypes.TopicFollowing, "")
 	}
 	t.Log(target.run(next("status")))
-	if out := target.run("topic describe orders") + target.run("permission rules"); !strings.Contains(out, "2592000000") || !strings.Contains(out, "copier") {
+	out := target.run("topic describe orders") + target.run("permission rules")
+	if !strings.Contains(out, "2592000000") || !strings.Contains(out, "copier") {
 		t.Errorf("the broker's retention or the ACLs are missing:\n%s", out)
 	}
 
@@ -198,7 +203,8 @@ func TestMoveFromKafka(t *testing.T) {
 	app.do("stop", "orders", "payments")
 	await(t, func() string { c := app.do("count"); return unless(c.Missing == 0, "records are missing: %+v", c) })
 	c := app.do("stop", "consumer")
-	if t.Logf("%+v", c); c.Read != c.Written || c.Repeated > 0 || c.PauseMs >= maxPause.Milliseconds() {
+	t.Logf("%+v", c)
+	if c.Read != c.Written || c.Repeated > 0 || c.PauseMs >= maxPause.Milliseconds() {
 		t.Errorf("aborted or repeated records were read, or producers paused for %v: %+v", maxPause, c)
 	}
 	requirePrefix(from, to, "orders", "payments")

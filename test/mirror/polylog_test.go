@@ -44,10 +44,12 @@ func drain(t *testing.T, ch *amqp.Channel, queue string) (bodies []string) {
 	t.Helper()
 	for {
 		d, ok, err := ch.Get(queue, true)
-		if check(t, err); !ok {
+		check(t, err)
+		if !ok {
 			return bodies
 		}
-		if bodies = append(bodies, string(d.Body)); !d.Redelivered {
+		bodies = append(bodies, string(d.Body))
+		if !d.Redelivered {
 			t.Errorf("%s of %s is not flagged as redelivered", d.Body, queue)
 		}
 	}
@@ -134,7 +136,8 @@ func TestLossOfASite(t *testing.T) {
 		t.Errorf("%d inputs count as processed, and %d outputs exist", processed, outputs)
 	}
 	ch, r := target.channel(), target.redis()
-	if got := slices.Concat(drain(t, ch, "work"), drain(t, ch, "dead")); !slices.Equal(got, []string{"urgent", "held", "waiting", "rejected"}) {
+	got := slices.Concat(drain(t, ch, "work"), drain(t, ch, "dead"))
+	if !slices.Equal(got, []string{"urgent", "held", "waiting", "rejected"}) {
 		t.Errorf("the queues deliver %v", got)
 	}
 	check(t, publish(ctx, ch, "orders", "new", amqp.Publishing{Body: []byte("new")}))

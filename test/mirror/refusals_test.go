@@ -43,12 +43,25 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	target.awaitPrinted("work", "binding list")
 	target.awaitTopic("orders", apitypes.TopicFollowing, "")
 	changes := []string{
-		"topic alter orders -c retention.ms=7200000", "topic alter orders --partitions 2", "binding delete events work -a n=1", "exchange delete events",
-		"policy set short ^work max-length=1", "policy delete short", "policy delete cap --operator", "vhost create other --description new",
-		"vhost protect other", "vhost unprotect other", "vhost delete other", "group alter billing --reset share.delivery.count.limit",
-		"permission undeny app write --topic orders", "permission clear app", "access-key delete app-key",
+		"topic alter orders -c retention.ms=7200000",
+		"topic alter orders --partitions 2",
+		"binding delete events work -a n=1",
+		"exchange delete events",
+		"policy set short ^work max-length=1",
+		"policy delete short",
+		"policy delete cap --operator",
+		"vhost create other --description new",
+		"vhost protect other",
+		"vhost unprotect other",
+		"vhost delete other",
+		"group alter billing --reset share.delivery.count.limit",
+		"permission undeny app write --topic orders",
+		"permission clear app",
+		"access-key delete app-key",
 		"token delete " + field(t, "id", target.shows("GET", "/v1/tokens", "", "app")),
-		"quota set --name user=app producer_byte_rate=1", "user create app --keep-password", "user delete app",
+		"quota set --name user=app producer_byte_rate=1",
+		"user create app --keep-password",
+		"user delete app",
 	}
 	for _, command := range changes {
 		target.refuses("polylog mirror failover "+name, command)
@@ -70,7 +83,8 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	target.Restart()
 	target.awaitPrinted("^loaded", "policy list")
 	await(t, func() string {
-		return unless(strings.Contains(target.Log(), "the policy 'short' in vhost '/' is a read-only mirror"), "the log names no refused definition")
+		return unless(strings.Contains(target.Log(), "the policy 'short' in vhost '/' is a read-only mirror"),
+			"the log names no refused definition")
 	})
 	if out := target.run("policy list"); strings.Contains(out, "changed") {
 		t.Errorf("the definitions file has changed a copy:\n%s", out)
@@ -90,7 +104,8 @@ func refusesQueueDeletion(t *testing.T, address, token string) {
 	req.SetBasicAuth("app", token)
 	resp, err := http.DefaultClient.Do(req)
 	check(t, err)
-	if resp.Body.Close(); resp.StatusCode != http.StatusBadRequest {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusBadRequest {
 		t.Errorf("a user deletes a copied queue with the status %d", resp.StatusCode)
 	}
 }
@@ -100,7 +115,12 @@ func TestACLUsers(t *testing.T) {
 	t.Parallel()
 	source, target := start(t), start(t)
 	source.run("topic create orders --partitions 1")
-	for _, rule := range []string{"allow ann read --topic mine", "allow bob read --topic secret", "allow * read --topic public", "deny * write --topic frozen"} {
+	for _, rule := range []string{
+		"allow ann read --topic mine",
+		"allow bob read --topic secret",
+		"allow * read --topic public",
+		"deny * write --topic frozen",
+	} {
 		source.run("permission " + rule)
 	}
 	target.pipe("long enough\n", "user create ann")

@@ -75,9 +75,15 @@ func TestRollback(t *testing.T) {
 	target.refuses("has gone back", "mirror promote "+name)
 	target.refuses("has gone back", "mirror resume --accept-gaps "+name+" log")
 	for _, want := range []string{
-		`"temporary": is deleted`, `"log": loses records that the source has deleted or settled (offsets: 2)`, `"work": loses`, `"trimmed": loses`,
-		`"events": still lacks records`, `"events": takes the source's Redis groups`, `"billing": goes back from offset 2 to 1`,
-		"the user 'newer': is deleted", "replaces or deletes 2",
+		`"temporary": is deleted`,
+		`"log": loses records that the source has deleted or settled (offsets: 2)`,
+		`"work": loses`,
+		`"trimmed": loses`,
+		`"events": still lacks records`,
+		`"events": takes the source's Redis groups`,
+		`"billing": goes back from offset 2 to 1`,
+		"the user 'newer': is deleted",
+		"replaces or deletes 2",
 	} {
 		if !strings.Contains(preview, want) {
 			t.Errorf("the dry run prints no %q:\n%s", want, preview)

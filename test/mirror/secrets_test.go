@@ -111,7 +111,8 @@ func TestOnlyAdministratorsUseReferences(t *testing.T) {
 		"federation-upstream": `{"uri":"amqp://ann:PASSWORD@"}`,
 	} {
 		for secret, accepted := range map[string]bool{"pw": true, "${directory:.:a}": false} {
-			status, text := n.manage("ann", "pw", "PUT", "/api/parameters/"+component+"/%2F/x", `{"value":`+strings.Replace(value, "PASSWORD", secret, 1)+`}`)
+			status, text := n.manage("ann", "pw", "PUT", "/api/parameters/"+component+"/%2F/x",
+				`{"value":`+strings.Replace(value, "PASSWORD", secret, 1)+`}`)
 			if accepted && status != http.StatusCreated || !accepted && (status < 400 || !strings.Contains(text, "only administrators")) {
 				t.Errorf("a policymaker's %s with the password %s: status %d, %s", component, secret, status, text)
 			}

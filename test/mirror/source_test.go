@@ -173,11 +173,13 @@ func TestOAuthBearer(t *testing.T) {
 	source.pipe("a\n", "produce orders")
 	source.run("permission allow copier read describe-configs --topic orders")
 	create := func(audience string) string {
-		text := encode([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":"idp","aud":%q,"sub":"copier","exp":%d}`, audience, time.Now().Unix()+3600))
+		text := encode([]byte(`{"alg":"RS256","kid":"1"}`)) +
+			"." + encode(fmt.Appendf(nil, `{"iss":"idp","aud":%q,"sub":"copier","exp":%d}`, audience, time.Now().Unix()+3600))
 		sum := sha256.Sum256([]byte(text))
 		signature, err := rsa.SignPKCS1v15(nil, key, crypto.SHA256, sum[:])
 		check(t, err)
-		return "mirror create " + name + " --from " + source.Kafka() + " --from-mechanism OAUTHBEARER --from-user :" + text + "." + encode(signature)
+		return "mirror create " + name + " --from " + source.Kafka() +
+			" --from-mechanism OAUTHBEARER --from-user :" + text + "." + encode(signature)
 	}
 	target.refuses("token", create("payroll"))
 	target.run(create("polylog"))

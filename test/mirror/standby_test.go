@@ -45,13 +45,17 @@ func TestStandbyFollows(t *testing.T) {
 	r := target.redis()
 	target.awaitOffsets()
 	refusesAll(t, r, "PEXPIRE events 1", "PERSIST events", "DEL events", "FLUSHALL", "XACK events workers 3-1", "XGROUP CREATE events new 0",
-		"XGROUP DESTROY events workers", "XGROUP SETID events workers 0", "XGROUP CREATECONSUMER events workers b", "XGROUP DELCONSUMER events workers a",
-		"XREADGROUP GROUP workers a STREAMS events >", "XREADGROUP GROUP workers a BLOCK 0 STREAMS events >", "XREADGROUP GROUP workers a STREAMS events 0",
+		"XGROUP DESTROY events workers", "XGROUP SETID events workers 0",
+		"XGROUP CREATECONSUMER events workers b", "XGROUP DELCONSUMER events workers a",
+		"XREADGROUP GROUP workers a STREAMS events >", "XREADGROUP GROUP workers a BLOCK 0 STREAMS events >",
+		"XREADGROUP GROUP workers a STREAMS events 0",
 		"XCLAIM events workers b 0 3-1", "XAUTOCLAIM events workers b 0 0", "XACKDEL events workers IDS 1 3-1")
 	if p := r.XPending(ctx, "events", "workers").Val(); p == nil || p.Consumers["a"] != 1 {
 		t.Errorf("the copied group has %+v pending", p)
 	}
-	for _, command := range []string{"queue list", "queue describe work", "stream list", "stream describe events", "topic list", "topic describe plain"} {
+	for _, command := range []string{
+		"queue list", "queue describe work", "stream list", "stream describe events", "topic list", "topic describe plain",
+	} {
 		target.prints("read-only mirror", command)
 	}
 	for _, page := range []string{"/queues", "/queue?name=work", "/streams", "/stream?name=events", "/topics", "/topic?name=plain"} {
@@ -106,7 +110,8 @@ func TestSwitchNamesWhatIsNotCopied(t *testing.T) {
 	}
 	target.prints("upstream 'branch'", dryRun)
 	target.put(upstream, `{"value": {"uri": "amqp://"}}`)
-	if out := target.run("mirror failover " + name); strings.Contains(out, "upstream") || !strings.Contains(out, "such as 'jobs.fifo', open without the deduplication ids") {
+	out := target.run("mirror failover " + name)
+	if strings.Contains(out, "upstream") || !strings.Contains(out, "such as 'jobs.fifo', open without the deduplication ids") {
 		t.Errorf("after the upstream was created, the failover prints:\n%s", out)
 	}
 }

@@ -140,7 +140,10 @@ func evaluate(t *testing.T, generate func() ([]byte, error), scenarios map[strin
 	}
 	text, err := generate()
 	rules := writeFile(t, text, err)
-	file := writeYAML(t, object{"rule_files": []string{rules}, "tests": []object{{"interval": "1m", "input_series": input, "promql_expr_test": tests}}})
+	file := writeYAML(t, object{
+		"rule_files": []string{rules},
+		"tests":      []object{{"interval": "1m", "input_series": input, "promql_expr_test": tests}},
+	})
 	for _, args := range [][]string{{"check", "rules", rules}, {"test", "rules", file}} {
 		if out, err := program(t, "promtool", args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", args[0], err, out)
@@ -207,7 +210,9 @@ func TestMeasuredRulesFollowFindings(t *testing.T) {
 		},
 		"a muted default exchange": {inVhost("b", one(health.KeyUnroutable, health.Exchange, "amq.default", health.Rule{Mute: health.KeyUnroutable})), dropping("b"), silent},
 		"a node is away": {
-			one(health.ClusterDegraded, health.Cluster, ""), []string{`polylog_cluster_nodes{state="unreachable"} 1`}, []string{"PolylogNodeUnreachable"},
+			one(health.ClusterDegraded, health.Cluster, ""),
+			[]string{`polylog_cluster_nodes{state="unreachable"} 1`},
+			[]string{"PolylogNodeUnreachable"},
 		},
 	})
 }

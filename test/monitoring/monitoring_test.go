@@ -122,7 +122,8 @@ func TestShareGroup(t *testing.T) {
 	s := harness.Start(t)
 	run(t, s, "a\nb\n", "produce jobs --timeout 3m", 0, "")
 	run(t, s, "", "group alter workers -c share.auto.offset.reset=earliest --timeout 3m", 0, "")
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(100*time.Millisecond))
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.ShareGroup("workers"),
+		kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(100*time.Millisecond))
 	check(t, err)
 	for seen := map[int64]bool{}; len(seen) < 2; {
 		for _, r := range c.PollFetches(t.Context()).Records() {

@@ -40,7 +40,12 @@ func chartScrapes(t *testing.T, services map[string]string) (configs []object) {
 	translate := func(list []relabeling) (all []object) {
 		for _, r := range list {
 			o := object{"source_labels": r.SourceLabels}
-			for key, value := range map[string]string{"action": r.Action, "target_label": r.TargetLabel, "regex": r.Regex, "replacement": r.Replacement} {
+			for key, value := range map[string]string{
+				"action":       r.Action,
+				"target_label": r.TargetLabel,
+				"regex":        r.Regex,
+				"replacement":  r.Replacement,
+			} {
 				if value != "" {
 					o[key] = value
 				}
@@ -80,7 +85,8 @@ func startPrometheus(t *testing.T, rules string, scrapes []object) func() []aler
 	cmd.Stderr = &log
 	check(t, cmd.Start())
 	t.Cleanup(func() {
-		if _ = cmd.Wait(); t.Failed() { // the test's context has killed it
+		_ = cmd.Wait()
+		if t.Failed() { // the test's context has killed it
 			t.Log(&log)
 		}
 	})
@@ -127,7 +133,8 @@ func TestPrometheus(t *testing.T) {
 				}
 			}
 			if !slices.ContainsFunc(all, func(a alert) bool {
-				return a.State == "firing" && a.Labels["alertname"] == loss.name && a.Labels["job"] == loss.job && a.Annotations["summary"] == loss.summary
+				return a.State == "firing" && a.Labels["alertname"] == loss.name &&
+					a.Labels["job"] == loss.job && a.Annotations["summary"] == loss.summary
 			}) {
 				return loss.name
 			}

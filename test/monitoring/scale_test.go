@@ -43,7 +43,8 @@ func TestScale(t *testing.T) {
 	var out strings.Builder
 	fmt.Fprintf(&out, "# What monitoring costs\n\n%d topics and %[1]d queues with a message each, %d groups that lag on ten topics each, "+
 		"%d AMQP connections with a consumer each, no traffic. %d cores (%s), shared with the client. Made by `make bench-monitoring`.\n\n"+
-		"| page | median of %d, ms | processor time, ms |\n|---|--:|--:|\n", objects, groups, connections, runtime.NumCPU(), runtime.GOARCH, requests)
+		"| page | median of %d, ms | processor time, ms |\n|---|--:|--:|\n",
+		objects, groups, connections, runtime.NumCPU(), runtime.GOARCH, requests)
 	for path := range strings.FieldsSeq(`/ /queues /queue?name=queue-7 /topics /topic?name=topic-7 /messages /groups /group?name=group-7 /connections
 		/dead-letters /exchanges /find?find=49 /v1/health /metrics /metrics/per-object /metrics/kafka /metrics/redpanda`) {
 		var took []time.Duration
@@ -58,7 +59,8 @@ func TestScale(t *testing.T) {
 	}
 	fmt.Fprintf(&out, "\n| the whole server over %v | share of a core |\n|---|--:|\n", 2*interval)
 	fmt.Fprintf(&out, "| keeping the console's history | %.1f %% |\n", load(t, s))
-	fmt.Fprintf(&out, "| and `/metrics`, `/metrics/per-object` and the overview every %v | %.1f %% |\n", interval, load(t, s, "/metrics", "/metrics/per-object", "/"))
+	fmt.Fprintf(&out, "| and `/metrics`, `/metrics/per-object` and the overview every %v | %.1f %% |\n",
+		interval, load(t, s, "/metrics", "/metrics/per-object", "/"))
 	check(t, os.WriteFile(*scale, []byte(out.String()), 0o644))
 }
 
@@ -95,7 +97,11 @@ func fillTopics(t *testing.T, s *harness.Server) {
 	for g := range groups {
 		create, commit := kmsg.NewCreateTopicsRequest(), kmsg.NewOffsetCommitRequest()
 		for i := g; i < objects; i += groups {
-			create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("topic-", i), NumPartitions: 1, ReplicationFactor: 1})
+			create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{
+				Topic:             fmt.Sprint("topic-", i),
+				NumPartitions:     1,
+				ReplicationFactor: 1,
+			})
 		}
 		created, err := create.RequestWith(t.Context(), c)
 		check(t, err)

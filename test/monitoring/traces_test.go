@@ -45,7 +45,8 @@ func TestTraces(t *testing.T) {
 	for seen := map[string]bool{}; len(seen) < len(want); {
 		select {
 		case got := <-spans:
-			if seen[got] = true; !slices.Contains(want, got) {
+			seen[got] = true
+			if !slices.Contains(want, got) {
 				t.Fatalf("unexpected span: %s", got)
 			}
 		case <-time.After(patience):
@@ -133,7 +134,9 @@ func traceSQS(t *testing.T, s *harness.Server) {
 	check(t, err)
 	_, err = c.SendMessage(t.Context(), &sqs.SendMessageInput{
 		QueueUrl: q.QueueUrl, MessageBody: aws.String("x"),
-		MessageAttributes: map[string]types.MessageAttributeValue{"traceparent": {DataType: aws.String("String"), StringValue: aws.String(sampled)}},
+		MessageAttributes: map[string]types.MessageAttributeValue{
+			"traceparent": {DataType: aws.String("String"), StringValue: aws.String(sampled)},
+		},
 	})
 	check(t, err)
 	_, err = c.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{QueueUrl: q.QueueUrl, WaitTimeSeconds: 20})

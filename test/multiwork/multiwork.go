@@ -70,7 +70,8 @@ func Start(t testing.TB, round, transactions int, addresses ...string) *Round {
 		c := &client{name: fmt.Sprintf("round%d-client%d", round, i), shape: shapes[i%len(shapes)]}
 		r.clients = append(r.clients, c)
 		r.running.Go(func() {
-			if c.err = c.run(t.Context(), addresses[i/len(shapes)%len(addresses)], &r.stopping); c.err != nil {
+			c.err = c.run(t.Context(), addresses[i/len(shapes)%len(addresses)], &r.stopping)
+			if c.err != nil {
 				failed <- fmt.Errorf("%s: %w", c.name, c.err)
 			}
 		})

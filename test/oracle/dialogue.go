@@ -144,14 +144,17 @@ func (r *run) hold(d *dialogue, expect bool) ([][]string, error) {
 		wanted, least := -1, len(s.answers)
 		switch {
 		case expect && i < len(d.steps)-1:
-			if wanted = least; wanted == 0 {
+			wanted = least
+			if wanted == 0 {
 				<-time.After(r.quiet)
 			}
 		case !expect:
 			least = due(s.say)
 		}
-		if all[i] = r.listen(wanted, least); expect && len(all[i]) < least {
-			if short++; short == 2 {
+		all[i] = r.listen(wanted, least)
+		if expect && len(all[i]) < least {
+			short++
+			if short == 2 {
 				break
 			}
 		}

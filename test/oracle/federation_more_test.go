@@ -21,7 +21,11 @@ func TestFederationHops(t *testing.T) {
 	} {
 		// The test publishes "m" at vhost 0, then "end" at vhost 1 once "m" is there, then
 		// "stop" at vhost 2 once "end" is there.
-		for hops, want := range map[int][3]string{1: {"m stop", "m end", "end stop"}, 2: {"m end stop", "m end stop", "m end stop"}, 3: {"m end stop", "m end stop", "m end stop"}} {
+		for hops, want := range map[int][3]string{
+			1: {"m stop", "m end", "end stop"},
+			2: {"m end stop", "m end stop", "m end stop"},
+			3: {"m end stop", "m end stop", "m end stop"},
+		} {
 			t.Run(fmt.Sprintf("%s-%s-%s/%d", ring[0].name, ring[1].name, ring[2].name, hops), func(t *testing.T) { round(t, ring, hops, want) })
 		}
 	}
@@ -53,7 +57,8 @@ func round(t *testing.T, ring [3]broker, hops int, want [3]string) {
 		api(t, "POST", b.api+"bindings/"+vhost(i)+"/e/x/q/q", `{"routing_key":"k"}`)
 	}
 	for i, b := range ring {
-		api(t, "PUT", b.api+"parameters/federation-upstream/"+vhost(i)+"/u", fmt.Sprintf(`{"value":{"uri":"%s","max-hops":%d}}`, ring[(i+2)%3].address+vhost(i+2), hops))
+		api(t, "PUT", b.api+"parameters/federation-upstream/"+vhost(i)+"/u",
+			fmt.Sprintf(`{"value":{"uri":"%s","max-hops":%d}}`, ring[(i+2)%3].address+vhost(i+2), hops))
 		api(t, "PUT", b.api+"policies/"+vhost(i)+"/p", `{"pattern":"^x$","definition":{"federation-upstream-set":"all"}}`)
 	}
 	for i, b := range ring { // a vhost has its own binding, plus one for each other queue within max-hops
@@ -63,7 +68,8 @@ func round(t *testing.T, ring [3]broker, hops int, want [3]string) {
 		})
 	}
 	for i, message := range []string{"m", "end", "stop"} {
-		api(t, "POST", ring[i].api+"exchanges/"+vhost(i)+"/x/publish", `{"properties":{},"routing_key":"k","payload":"`+message+`","payload_encoding":"string"}`)
+		api(t, "POST", ring[i].api+"exchanges/"+vhost(i)+"/x/publish",
+			`{"properties":{},"routing_key":"k","payload":"`+message+`","payload_encoding":"string"}`)
 		next := (i + 1) % 3
 		eventually(t, message, func() (string, bool) {
 			got := waiting(t, ring[next], vhost(next))
@@ -82,7 +88,9 @@ func round(t *testing.T, ring [3]broker, hops int, want [3]string) {
 func waiting(t *testing.T, b broker, vhost string) string {
 	t.Helper()
 	var list []struct{ Payload string }
-	if err := json.Unmarshal([]byte(api(t, "POST", b.api+"queues/"+vhost+"/q/get", `{"count":9,"ackmode":"ack_requeue_true","encoding":"auto"}`)), &list); err != nil {
+	err := json.Unmarshal([]byte(api(t, "POST",
+		b.api+"queues/"+vhost+"/q/get", `{"count":9,"ackmode":"ack_requeue_true","encoding":"auto"}`)), &list)
+	if err != nil {
 		t.Fatal(err)
 	}
 	var all []string
@@ -152,7 +160,8 @@ func crashes(t *testing.T, up, down broker, kind string, crash map[string]func()
 	api(t, "PUT", down.api+"exchanges/%2F/x", `{"type":"direct","durable":true}`)
 	api(t, "PUT", down.api+"queues/%2F/"+key, `{"durable":true}`)
 	api(t, "POST", down.api+"bindings/%2F/e/x/q/"+key, `{"routing_key":"`+key+`"}`)
-	api(t, "PUT", down.api+"parameters/federation-upstream/%2F/u", `{"value":{"uri":"`+strings.TrimSuffix(up.address, "/")+`","reconnect-delay":1,"prefetch-count":50}}`)
+	api(t, "PUT", down.api+"parameters/federation-upstream/%2F/u",
+		`{"value":{"uri":"`+strings.TrimSuffix(up.address, "/")+`","reconnect-delay":1,"prefetch-count":50}}`)
 	api(t, "PUT", down.api+"policies/%2F/p", `{"pattern":"^(x|`+key+`)$","apply-to":"`+kind+`","definition":{"federation-upstream":"u"}}`)
 	running(t, down, strings.TrimSuffix(kind, "s"))
 	defer api(t, "DELETE", down.api+"policies/%2F/p", "")
@@ -180,7 +189,10 @@ func send(t *testing.T, b broker, exchange, key string, from, to int) {
 	}
 	var last *rabbitmq.DeferredConfirmation
 	for i := range to - from {
-		c, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, rabbitmq.Publishing{DeliveryMode: rabbitmq.Persistent, Body: fmt.Append(nil, from+i)})
+		c, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, rabbitmq.Publishing{
+			DeliveryMode: rabbitmq.Persistent,
+			Body:         fmt.Append(nil, from+i),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,22 +14,53 @@ var federating = flag.Bool("federation", false, "federate with RabbitMQ")
 
 // upstreamValues are valid and invalid values of an upstream parameter.
 var upstreamValues = []string{
-	`{}`, `{"uri":"amqp://h"}`, `{"uri":["amqp://h","amqps://i"]}`, `{"uri":"http://h"}`, `{"uri":5}`, `{"uri":[5]}`, `{"uri":"amqp://h","unheard-of":1}`,
-	`{"uri":"amqp://h","exchange":"x","queue":"q","consumer-tag":"t"}`, `{"uri":"amqp://h","exchange":5}`, `{"uri":"amqp://h","queue":null}`,
+	`{}`,
+	`{"uri":"amqp://h"}`,
+	`{"uri":["amqp://h","amqps://i"]}`,
+	`{"uri":"http://h"}`,
+	`{"uri":5}`,
+	`{"uri":[5]}`,
+	`{"uri":"amqp://h","unheard-of":1}`,
+	`{"uri":"amqp://h","exchange":"x","queue":"q","consumer-tag":"t"}`,
+	`{"uri":"amqp://h","exchange":5}`,
+	`{"uri":"amqp://h","queue":null}`,
 	`{"uri":"amqp://h","prefetch-count":5,"reconnect-delay":0.5,"max-hops":2,"expires":3600000,"message-ttl":5}`,
-	`{"uri":"amqp://h","prefetch-count":"x"}`, `{"uri":"amqp://h","reconnect-delay":"x"}`, `{"uri":"amqp://h","max-hops":"x"}`, `{"uri":"amqp://h","expires":"x"}`,
-	`{"uri":"amqp://h","message-ttl":true}`, `{"uri":"amqp://h","trust-user-id":true}`, `{"uri":"amqp://h","trust-user-id":"x"}`,
-	`{"uri":"amqp://h","ack-mode":"no-ack"}`, `{"uri":"amqp://h","ack-mode":"x"}`, `{"uri":"amqp://h","resource-cleanup-mode":"never"}`, `{"uri":"amqp://h","resource-cleanup-mode":"x"}`,
-	`{"uri":"amqp://h","ha-policy":"all"}`, `{"uri":"amqp://h","bind-nowait":true}`, `{"uri":"amqp://h","bind-nowait":1}`, `{"uri":"amqp://h","channel-use-mode":"single"}`,
+	`{"uri":"amqp://h","prefetch-count":"x"}`,
+	`{"uri":"amqp://h","reconnect-delay":"x"}`,
+	`{"uri":"amqp://h","max-hops":"x"}`,
+	`{"uri":"amqp://h","expires":"x"}`,
+	`{"uri":"amqp://h","message-ttl":true}`,
+	`{"uri":"amqp://h","trust-user-id":true}`,
+	`{"uri":"amqp://h","trust-user-id":"x"}`,
+	`{"uri":"amqp://h","ack-mode":"no-ack"}`,
+	`{"uri":"amqp://h","ack-mode":"x"}`,
+	`{"uri":"amqp://h","resource-cleanup-mode":"never"}`,
+	`{"uri":"amqp://h","resource-cleanup-mode":"x"}`,
+	`{"uri":"amqp://h","ha-policy":"all"}`,
+	`{"uri":"amqp://h","bind-nowait":true}`,
+	`{"uri":"amqp://h","bind-nowait":1}`,
+	`{"uri":"amqp://h","channel-use-mode":"single"}`,
 }
 
 var setValues = []string{
-	`[]`, `[{}]`, `[{"upstream":"u"}]`, `[{"upstream":5}]`, `[{"upstream":"u","uri":"amqp://h"}]`, `[{"upstream":"u","exchange":"x","max-hops":2},{"upstream":"v"}]`, `[{"upstream":"u","max-hops":"x"}]`,
+	`[]`,
+	`[{}]`,
+	`[{"upstream":"u"}]`,
+	`[{"upstream":5}]`,
+	`[{"upstream":"u","uri":"amqp://h"}]`,
+	`[{"upstream":"u","exchange":"x","max-hops":2},{"upstream":"v"}]`,
+	`[{"upstream":"u","max-hops":"x"}]`,
 }
 
 var federationPolicies = []string{
-	`{"federation-upstream":"u"}`, `{"federation-upstream":5}`, `{"federation-upstream-set":"all"}`, `{"federation-upstream-pattern":"^u"}`, `{"federation-upstream-pattern":"("}`,
-	`{"federation-upstream":"u","federation-upstream-set":"all"}`, `{"federation-upstream":"u","max-length":5}`, `{"federation":"u"}`,
+	`{"federation-upstream":"u"}`,
+	`{"federation-upstream":5}`,
+	`{"federation-upstream-set":"all"}`,
+	`{"federation-upstream-pattern":"^u"}`,
+	`{"federation-upstream-pattern":"("}`,
+	`{"federation-upstream":"u","federation-upstream-set":"all"}`,
+	`{"federation-upstream":"u","max-length":5}`,
+	`{"federation":"u"}`,
 }
 
 // broker is one server: RabbitMQ or Polylog.
@@ -91,7 +122,11 @@ func federated(t *testing.T, up, down broker) (all []string) {
 	for _, kind := range []string{"exchange", "queue"} {
 		all = append(all, running(t, down, kind))
 	}
-	for _, path := range []string{"queues/up?columns=name,durable,auto_delete,arguments", "exchanges/up?columns=name,type,durable,auto_delete,internal,arguments", "bindings/up"} {
+	for _, path := range []string{
+		"queues/up?columns=name,durable,auto_delete,arguments",
+		"exchanges/up?columns=name,type,durable,auto_delete,internal,arguments",
+		"bindings/up",
+	} {
 		var list []map[string]any
 		if err := json.Unmarshal([]byte(api(t, "GET", up.api+path, "")), &list); err != nil {
 			t.Fatal(err)
@@ -104,7 +139,8 @@ func federated(t *testing.T, up, down broker) (all []string) {
 	}
 	const message = `{"properties":{"type":"t","headers":{"h":[1],"CC":["also"]}},"routing_key":"%s","payload":"m","payload_encoding":"string"}`
 	api(t, "POST", up.api+"exchanges/up/x/publish", fmt.Sprintf(message, "k.1"))
-	all = append(all, own.ReplaceAllString(until(t, down.api, "POST", "queues/%2F/to/get", `{"count":5,"ackmode":"ack_requeue_false","encoding":"auto"}`, `"payload":"m"`), ""))
+	all = append(all, own.ReplaceAllString(until(t, down.api, "POST", "queues/%2F/to/get",
+		`{"count":5,"ackmode":"ack_requeue_false","encoding":"auto"}`, `"payload":"m"`), ""))
 	all = append(all, consumed(t, up, down, message))
 	api(t, "DELETE", down.api+"policies/%2F/p", "")
 	until(t, down.api, "GET", "federation-links", "", `[]`)

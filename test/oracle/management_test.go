@@ -24,9 +24,12 @@ var shaping = flag.Bool("management", false, "hold the fields of the management 
 var shown = []string{
 	"overview", "whoami", "cluster-name", "nodes", "nodes/{node}", "nodes/{node}/memory", "vhosts", "vhosts/shop",
 	"vhosts/shop/permissions", "vhosts/shop/topic-permissions", "vhosts/shop/connections", "vhosts/shop/channels",
-	"exchanges", "exchanges/shop", "exchanges/shop/events", "exchanges/shop/events/bindings/source", "exchanges/shop/inner/bindings/destination",
-	"queues", "queues/shop", "queues/shop/prio", "queues/shop/orders", "queues/shop/log", "queues/shop/orders/bindings", "queues?page=1&page_size=2",
-	"bindings", "bindings/shop", "bindings/shop/e/events/q/orders", "bindings/shop/e/inner/q/prio", "bindings/shop/e/events/q/orders/orders.%23",
+	"exchanges", "exchanges/shop", "exchanges/shop/events",
+	"exchanges/shop/events/bindings/source", "exchanges/shop/inner/bindings/destination",
+	"queues", "queues/shop", "queues/shop/prio", "queues/shop/orders",
+	"queues/shop/log", "queues/shop/orders/bindings", "queues?page=1&page_size=2",
+	"bindings", "bindings/shop", "bindings/shop/e/events/q/orders",
+	"bindings/shop/e/inner/q/prio", "bindings/shop/e/events/q/orders/orders.%23",
 	"connections", "connections/{connection}", "connections/{connection}/channels", "connections/username/guest",
 	"channels", "channels/{connection} (1)", "consumers", "consumers/shop",
 	"users", "users/app", "users/app/permissions", "users/app/topic-permissions", "permissions", "permissions/shop/app",
@@ -96,7 +99,10 @@ func furnished(t *testing.T, base, address string) *managed {
 		api(t, method, base+put[0], put[1])
 	}
 	api(t, "PUT", base+"queues/shop/log", `{"durable":true,"arguments":{"x-queue-type":"stream"}}`)
-	c, err := amqp091.DialConfig("amqp://guest:guest@"+address+"/", amqp091.Config{Vhost: "shop", Properties: amqp091.Table{"connection_name": "shape"}})
+	c, err := amqp091.DialConfig("amqp://guest:guest@"+address+"/", amqp091.Config{
+		Vhost:      "shop",
+		Properties: amqp091.Table{"connection_name": "shape"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -145,7 +145,8 @@ func compareRandom(t *testing.T, listedAs string, newGenerator func(seed uint64)
 				t.Errorf("%s: RabbitMQ: %v", d.name, err)
 				return
 			}
-			if differs, err = hold(s, said, number, reason != ""); err != nil || (differs != "") == (reason != "") {
+			differs, err = hold(s, said, number, reason != "")
+			if err != nil || (differs != "") == (reason != "") {
 				break
 			}
 		}
@@ -246,12 +247,19 @@ func hold(s *harness.Server, d *dialogue, n int, listed bool) (differs string, e
 		silences = slices.Repeat(silences[len(silences)-1:], 5)
 	}
 	for try, quiet := range silences {
-		r := &run{address: s.Address("amqp"), api: s.HTTP() + "/api/", prefix: fmt.Sprintf("o%d-%d-", n, try), patience: 3 * time.Second, quiet: quiet}
+		r := &run{
+			address:  s.Address("amqp"),
+			api:      s.HTTP() + "/api/",
+			prefix:   fmt.Sprintf("o%d-%d-", n, try),
+			patience: 3 * time.Second,
+			quiet:    quiet,
+		}
 		answers, err := r.hold(d, true)
 		if err != nil {
 			return "", err
 		}
-		if differs = compare(d, answers); (differs != "") == listed {
+		differs = compare(d, answers)
+		if (differs != "") == listed {
 			break
 		}
 	}

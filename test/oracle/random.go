@@ -91,7 +91,8 @@ func generate(g generator, r *run, name string) (*dialogue, error) {
 
 // unanswered are the methods of clients that a server does not answer.
 var unanswered = []string{
-	"connection.tune-ok", "connection.close-ok", "channel.close-ok", "channel.flow-ok", "basic.publish", "basic.ack", "basic.nack", "basic.reject",
+	"connection.tune-ok", "connection.close-ok", "channel.close-ok", "channel.flow-ok",
+	"basic.publish", "basic.ack", "basic.nack", "basic.reject",
 	"basic.recover-async", "basic.cancel-ok", "dial", "vhost", "bytes", "hangup",
 }
 
@@ -129,7 +130,8 @@ func (g *random) next() string {
 		return line
 	}
 	line := g.line()
-	if _, text, _ := strings.Cut(line, " "); g.mortal && (due(line) == 0 || text == "tx.commit" || strings.Contains(text, "close") || strings.Contains(text, "recover")) {
+	_, text, _ := strings.Cut(line, " ")
+	if g.mortal && (due(line) == 0 || text == "tx.commit" || strings.Contains(text, "close") || strings.Contains(text, "recover")) {
 		g.queue = append(g.queue, outlive)
 	}
 	return line
@@ -148,9 +150,10 @@ func (g *random) line() string {
 		return "a1 " + g.pick("queue.unbind queue="+g.name("q")+" exchange=", "exchange.bind destination="+g.name("x")+" source=",
 			"exchange.unbind destination="+g.name("x")+" source=") + g.name("x") + " routing-key=" + g.key() + g.match()
 	case 6:
-		return "a1 " + g.pick("queue.delete queue="+g.name("q"), "queue.purge queue="+g.name("q"), "exchange.delete exchange="+g.name("x")+g.flags("if-unused"),
-			"queue.delete queue="+g.name("q")+g.flags("if-unused", "if-empty"), "confirm.select", "basic.recover requeue=1",
-			"tx.select", "tx.commit", "tx.rollback", "tx.commit")
+		return "a1 " +
+			g.pick("queue.delete queue="+g.name("q"), "queue.purge queue="+g.name("q"), "exchange.delete exchange="+g.name("x")+g.flags("if-unused"),
+				"queue.delete queue="+g.name("q")+g.flags("if-unused", "if-empty"), "confirm.select", "basic.recover requeue=1",
+				"tx.select", "tx.commit", "tx.rollback", "tx.commit")
 	case 4, 7, 8, 9:
 		return "a1 basic.get queue=" + g.name("q") + g.flags("no-ack")
 	case 10, 15:
@@ -171,10 +174,12 @@ func (g *random) publish() string {
 	if g.mortal {
 		lives = " expiration=" + g.pick("0", lifetime)
 	}
-	return "a1 basic.publish exchange=" + g.pick(`""`, `""`, g.name("x"), g.name("x")) + " routing-key=" + g.pick(g.name("q"), g.name("q"), g.key()) +
-		g.flags("mandatory") + fmt.Sprintf(" | body=m%d", g.bodies) + g.pick("", "", "", " priority=2", " priority=1", " priority=9", " headers={h:I:1}",
-		" headers={h:S:1,k:t:true}", " headers={x-h:I:1,k:V:}", " delivery-mode=2", " headers={CC:A:[S:"+g.name("q")+"]}",
-		" headers={BCC:A:[S:"+g.name("q")+"],CC:A:[S:"+g.key()+"]}", " expiration=100000", lives, lives)
+	return "a1 basic.publish exchange=" + g.pick(`""`, `""`, g.name("x"), g.name("x")) +
+		" routing-key=" + g.pick(g.name("q"), g.name("q"), g.key()) +
+		g.flags("mandatory") + fmt.Sprintf(" | body=m%d", g.bodies) +
+		g.pick("", "", "", " priority=2", " priority=1", " priority=9", " headers={h:I:1}",
+			" headers={h:S:1,k:t:true}", " headers={x-h:I:1,k:V:}", " delivery-mode=2", " headers={CC:A:[S:"+g.name("q")+"]}",
+			" headers={BCC:A:[S:"+g.name("q")+"],CC:A:[S:"+g.key()+"]}", " expiration=100000", lives, lives)
 }
 
 // oddity returns a rarely used command.
@@ -184,8 +189,10 @@ func (g *random) oddity() string {
 		"a1 queue.delete queue=\"\"", channel+" basic.recover requeue=1", channel+" basic.recover-async requeue=1",
 		channel+" basic.qos global=1 prefetch-count="+g.pick("0", "1", "2"), "b1 queue.declare passive=1 queue="+g.name("q"),
 		"b1 queue.purge queue="+g.name("q"), "b1 basic.get no-ack=1 queue="+g.name("q"), "b1 queue.delete queue="+g.name("q"),
-		"a1 queue.declare no-wait=1 queue="+g.name("q")+g.arguments(), "a1 queue.bind no-wait=1 exchange="+g.name("x")+" queue="+g.name("q")+" routing-key="+g.key(),
-		"a1 queue.bind exchange=\"\" queue="+g.name("q"), "a1 basic.publish exchange=amq."+g.pick("direct", "topic", "fanout", "gone")+" routing-key="+g.key()+" mandatory=1 | body=amq")
+		"a1 queue.declare no-wait=1 queue="+g.name("q")+g.arguments(),
+		"a1 queue.bind no-wait=1 exchange="+g.name("x")+" queue="+g.name("q")+" routing-key="+g.key(),
+		"a1 queue.bind exchange=\"\" queue="+g.name("q"),
+		"a1 basic.publish exchange=amq."+g.pick("direct", "topic", "fanout", "gone")+" routing-key="+g.key()+" mandatory=1 | body=amq")
 }
 
 // policy sets or clears one of the policies of a queue or an exchange.
@@ -202,7 +209,8 @@ func (g *random) policy() string {
 	if g.rng.IntN(4) == 0 {
 		return manager + " DELETE " + path
 	}
-	value := g.pick(`"max-length":1`, `"max-length":3`+g.overflow(`,"overflow":"reject-publish"`), `"max-length-bytes":5`, `"max-length":2`, `"expires":900000`)
+	value := g.pick(`"max-length":1`, `"max-length":3`+g.overflow(`,"overflow":"reject-publish"`),
+		`"max-length-bytes":5`, `"max-length":2`, `"expires":900000`)
 	switch {
 	case what == "x":
 		value = `"alternate-exchange":"` + g.name("x") + `"`
@@ -211,7 +219,8 @@ func (g *random) policy() string {
 	case g.mortal:
 		value = g.pick(value, `"message-ttl":`+lifetime)
 	case !g.rejecting:
-		value = g.pick(value, value, `"dead-letter-exchange":"`+g.name("x")+`"`, `"dead-letter-exchange":"","dead-letter-routing-key":"`+g.name("q")+`"`)
+		value = g.pick(value, value, `"dead-letter-exchange":"`+g.name("x")+`"`,
+			`"dead-letter-exchange":"","dead-letter-routing-key":"`+g.name("q")+`"`)
 	}
 	return fmt.Sprintf(`%s PUT %s {"pattern":"^%s","priority":%d,"apply-to":"%s","definition":{%s}}`, manager, path, where, g.rng.IntN(3),
 		map[string]string{"q": "queues", "x": "exchanges"}[what], value)
@@ -266,7 +275,8 @@ func (g *random) consume() string {
 	g.consumers++
 	g.current[channel] = g.consumers
 	priority := g.pick("", "", " arguments={x-priority:I:1}")
-	g.queue = append(g.queue, fmt.Sprintf("%s basic.consume queue=%s consumer-tag=c%d%s", channel, g.name("q"), g.consumers, priority)+g.flags("no-ack", "exclusive"))
+	g.queue = append(g.queue,
+		fmt.Sprintf("%s basic.consume queue=%s consumer-tag=c%d%s", channel, g.name("q"), g.consumers, priority)+g.flags("no-ack", "exclusive"))
 	return channel + " basic.qos prefetch-count=" + g.pick("1", "2", "0")
 }
 
@@ -274,7 +284,9 @@ func (g *random) consume() string {
 func (g *random) settle() string {
 	channel := g.pick("a1", "a2", "b1")
 	tag := 1 + g.rng.IntN(g.tags[channel]+1)
-	return fmt.Sprintf("%s %s delivery-tag=%d", channel, g.pick("basic.ack", "basic.ack multiple=1", "basic.ack", "basic.nack multiple=1"+g.flags("requeue"), "basic.nack"+g.flags("requeue"), "basic.reject"+g.flags("requeue")), tag)
+	return fmt.Sprintf("%s %s delivery-tag=%d",
+		channel, g.pick("basic.ack", "basic.ack multiple=1", "basic.ack", "basic.nack multiple=1"+g.flags("requeue"),
+			"basic.nack"+g.flags("requeue"), "basic.reject"+g.flags("requeue")), tag)
 }
 
 func (g *random) pick(choices ...string) string { return choices[g.rng.IntN(len(choices))] }

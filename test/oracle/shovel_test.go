@@ -15,17 +15,42 @@ var shovelling = flag.Bool("shovels", false, "hold shovels with RabbitMQ's")
 
 // shovelValues are valid and invalid shovel parameters. The test prepends both URIs to each.
 var shovelValues = []string{
-	``, `"src-queue":"q"`, `"src-queue":"q","dest-queue":"d"`, `"src-queue":"q","src-exchange":"x"`, `"src-queue":"q","dest-queue":"d","dest-exchange":"x"`,
-	`"src-queue":5`, `"src-queue":null`, `"src-queue":"","dest-queue":""`, `"src-queue":"q","unheard-of":1`, `"src-exchange":"x","src-exchange-key":"k"`,
-	`"src-queue":"q","ack-mode":"x"`, `"src-queue":"q","ack-mode":"on-publish"`, `"src-queue":"q","ack-mode":5`,
-	`"src-queue":"q","reconnect-delay":"x"`, `"src-queue":"q","reconnect-delay":0.5`, `"src-queue":"q","reconnect-delay":-1`,
-	`"src-queue":"q","src-prefetch-count":"x"`, `"src-queue":"q","prefetch-count":10`, `"src-queue":"q","src-prefetch-count":-4`,
-	`"src-queue":"q","src-delete-after":"x"`, `"src-queue":"q","src-delete-after":-1`, `"src-queue":"q","src-delete-after":1.5`,
-	`"src-queue":"q","delete-after":"never"`, `"src-queue":"q","src-delete-after":"queue-length","ack-mode":"no-ack"`, `"src-queue":"q","delete-after":5,"ack-mode":"no-ack"`,
-	`"src-queue":"q","dest-add-forward-headers":"x"`, `"src-queue":"q","add-forward-headers":true`, `"src-queue":"q","dest-add-timestamp-header":5`,
-	`"src-queue":"q","publish-properties":{"x":5}`, `"src-queue":"q","publish-properties":{"headers":{}}`, `"src-queue":"q","publish-properties":{"delivery_mode":"2"}`,
-	`"src-queue":"q","publish-properties":5`, `"src-queue":"q","publish-properties":[]`, `"src-queue":"q","dest-publish-properties":{"delivery_mode":2,"type":"t"}`,
-	`"src-queue":"q","dest-queue":"d","dest-queue-args":{"x-queue-type":"quorum"}`, `"src-queue":"q","src-consumer-args":{"x-priority":5}`,
+	``,
+	`"src-queue":"q"`,
+	`"src-queue":"q","dest-queue":"d"`,
+	`"src-queue":"q","src-exchange":"x"`,
+	`"src-queue":"q","dest-queue":"d","dest-exchange":"x"`,
+	`"src-queue":5`,
+	`"src-queue":null`,
+	`"src-queue":"","dest-queue":""`,
+	`"src-queue":"q","unheard-of":1`,
+	`"src-exchange":"x","src-exchange-key":"k"`,
+	`"src-queue":"q","ack-mode":"x"`,
+	`"src-queue":"q","ack-mode":"on-publish"`,
+	`"src-queue":"q","ack-mode":5`,
+	`"src-queue":"q","reconnect-delay":"x"`,
+	`"src-queue":"q","reconnect-delay":0.5`,
+	`"src-queue":"q","reconnect-delay":-1`,
+	`"src-queue":"q","src-prefetch-count":"x"`,
+	`"src-queue":"q","prefetch-count":10`,
+	`"src-queue":"q","src-prefetch-count":-4`,
+	`"src-queue":"q","src-delete-after":"x"`,
+	`"src-queue":"q","src-delete-after":-1`,
+	`"src-queue":"q","src-delete-after":1.5`,
+	`"src-queue":"q","delete-after":"never"`,
+	`"src-queue":"q","src-delete-after":"queue-length","ack-mode":"no-ack"`,
+	`"src-queue":"q","delete-after":5,"ack-mode":"no-ack"`,
+	`"src-queue":"q","dest-add-forward-headers":"x"`,
+	`"src-queue":"q","add-forward-headers":true`,
+	`"src-queue":"q","dest-add-timestamp-header":5`,
+	`"src-queue":"q","publish-properties":{"x":5}`,
+	`"src-queue":"q","publish-properties":{"headers":{}}`,
+	`"src-queue":"q","publish-properties":{"delivery_mode":"2"}`,
+	`"src-queue":"q","publish-properties":5`,
+	`"src-queue":"q","publish-properties":[]`,
+	`"src-queue":"q","dest-publish-properties":{"delivery_mode":2,"type":"t"}`,
+	`"src-queue":"q","dest-queue":"d","dest-queue-args":{"x-queue-type":"quorum"}`,
+	`"src-queue":"q","src-consumer-args":{"x-priority":5}`,
 	`"src-queue":"q","src-protocol":"amqp091","dest-protocol":"amqp091"`,
 }
 
@@ -95,7 +120,8 @@ func moved(t *testing.T, base, value string) string {
 	if strings.Contains(value, "src-exchange") {
 		to, key = "x", "k.1"
 	}
-	api(t, "POST", base+"exchanges/%2F/"+to+"/publish", `{"properties":{"headers":{"h":[1]}},"routing_key":"`+key+`","payload":"m","payload_encoding":"string"}`)
+	api(t, "POST", base+"exchanges/%2F/"+to+"/publish",
+		`{"properties":{"headers":{"h":[1]}},"routing_key":"`+key+`","payload":"m","payload_encoding":"string"}`)
 	message := until(t, base, "POST", "queues/%2F/to/get", `{"count":5,"ackmode":"ack_requeue_false","encoding":"auto"}`, `"payload":"m"`)
 	if strings.Contains(value, "delete-after") {
 		until(t, base, "GET", "parameters/shovel", "", `[]`)

@@ -45,7 +45,9 @@ var clients = []client{
 		return c.Ping(ctx)
 	}},
 	{"AMQP 0-9-1", func(ctx context.Context, dial dialFunc) error {
-		c, err := amqp.DialConfig("amqp://guest:guest@localhost", amqp.Config{Dial: func(network, address string) (net.Conn, error) { return dial(ctx, network, address) }})
+		c, err := amqp.DialConfig("amqp://guest:guest@localhost", amqp.Config{
+			Dial: func(network, address string) (net.Conn, error) { return dial(ctx, network, address) },
+		})
 		if err != nil {
 			return err
 		}
@@ -56,7 +58,11 @@ var clients = []client{
 		if err != nil {
 			return err
 		}
-		c := redis.NewClient(&redis.Options{Dialer: func(context.Context, string, string) (net.Conn, error) { return nc, nil }, MaxRetries: -1, ReadTimeout: patience})
+		c := redis.NewClient(&redis.Options{
+			Dialer:      func(context.Context, string, string) (net.Conn, error) { return nc, nil },
+			MaxRetries:  -1,
+			ReadTimeout: patience,
+		})
 		defer c.Close()
 		return c.Ping(ctx).Err()
 	}},
@@ -193,7 +199,8 @@ func TestClientsOfAnotherProtocol(t *testing.T) {
 			p.logged(t, s, "TLS")
 		}
 	}
-	if log := plain.Log() + secured.Log(); strings.Contains(log, password) || strings.Contains(log, "handshake error") || strings.Contains(log, "closing a connection") {
+	log := plain.Log() + secured.Log()
+	if strings.Contains(log, password) || strings.Contains(log, "handshake error") || strings.Contains(log, "closing a connection") {
 		t.Error("the log has a client's bytes, or a line for each connection")
 	}
 }

@@ -20,7 +20,9 @@ func (w *world) stopSink(name string, others int) {
 func (w *world) setOffset(sink, topic string, offset int) {
 	w.Helper()
 	type object = map[string]any
-	w.must("PATCH", "/"+sink+"/offsets", object{"offsets": []object{{"partition": object{"kafka_topic": topic, "kafka_partition": 0}, "offset": object{"kafka_offset": offset}}}})
+	w.must("PATCH", "/"+sink+"/offsets", object{
+		"offsets": []object{{"partition": object{"kafka_topic": topic, "kafka_partition": 0}, "offset": object{"kafka_offset": offset}}},
+	})
 }
 
 func TestOneSinkForEachTable(t *testing.T) {
@@ -157,7 +159,8 @@ func (w *world) growTopic(name string, count int32) {
 	grow := kmsg.NewPtrCreatePartitionsRequest()
 	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: count}}
 	answer, err := grow.RequestWith(w.Context(), client)
-	if w.check(err); answer.Topics[0].ErrorCode != 0 {
+	w.check(err)
+	if answer.Topics[0].ErrorCode != 0 {
 		w.Fatalf("growing %s: %+v", name, answer.Topics[0])
 	}
 }

@@ -34,7 +34,12 @@ func (w *world) startCopy(source settings) (finish func()) {
 	w.awaitStatus("source", "streaming")
 	w.sql("shop", "INSERT INTO ledger (n) VALUES (0)")
 	w.must("PUT", "/accounts/config", w.sink("shop.public.accounts", settings{"schema.evolution": "basic"}))
-	w.must("PUT", "/ledger/config", w.sink("shop.public.ledger", settings{"insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false", "batch.size": "100"}))
+	w.must("PUT", "/ledger/config", w.sink("shop.public.ledger", settings{
+		"insert.mode":      "insert",
+		"primary.key.mode": "none",
+		"delete.enabled":   "false",
+		"batch.size":       "100",
+	}))
 	ctx, stop := context.WithCancel(w.Context())
 	var writers sync.WaitGroup
 	w.Cleanup(writers.Wait)
@@ -151,10 +156,12 @@ func startCluster(t *testing.T) map[string]*harness.Server {
 	var starting sync.WaitGroup
 	for i, seed := range seeds {
 		starting.Go(func() {
-			started[i] = harness.Start(t, "--cluster-seeds", strings.Join(seeds, ","), "--cluster-secret-file", secret, "--cluster-listen", seed, "--data-shards", "3")
+			started[i] = harness.Start(t, "--cluster-seeds", strings.Join(seeds, ","),
+				"--cluster-secret-file", secret, "--cluster-listen", seed, "--data-shards", "3")
 		})
 	}
-	if starting.Wait(); slices.Contains(started, nil) {
+	starting.Wait()
+	if slices.Contains(started, nil) {
 		t.FailNow()
 	}
 	nodes := map[string]*harness.Server{}

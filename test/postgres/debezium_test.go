@@ -69,7 +69,8 @@ func TestBesideDebezium(t *testing.T) {
 			maps.Copy(all, b)
 			for path := range all {
 				where := fmt.Sprint(topic, " ", strings.Trim(b["value.payload.op"], `"`), " ", path)
-				if fields++; a[path] != b[path] && !differences.MatchString(where) {
+				fields++
+				if a[path] != b[path] && !differences.MatchString(where) {
 					t.Errorf("%s, record %d: %.80s, and Debezium's %.80s", where, i, a[path], b[path])
 				}
 			}
@@ -83,7 +84,8 @@ func (w *world) complete(topics map[string][]*kgo.Record) error {
 	for line := range strings.Lines(w.file("testdata/records.txt")) {
 		var topic string
 		var count int
-		if fmt.Sscan(line, &count, &topic); len(topics[topic]) < count {
+		fmt.Sscan(line, &count, &topic)
+		if len(topics[topic]) < count {
 			return fmt.Errorf("%s has %d of %d records: %s", topic, len(topics[topic]), count, w.call("GET", "?expand=status", nil))
 		}
 	}
@@ -95,7 +97,11 @@ func (w *world) startDebezium(broker *harness.Server, cases map[string]settings)
 	configs := map[string]settings{}
 	for name, more := range cases {
 		configs[name] = w.source(name, more)
-		maps.Copy(configs[name], settings{"slot.name": "debezium_" + name, "publication.name": "debezium_" + name, "extended.headers.enabled": "false"})
+		maps.Copy(configs[name], settings{
+			"slot.name":                "debezium_" + name,
+			"publication.name":         "debezium_" + name,
+			"extended.headers.enabled": "false",
+		})
 	}
 	w.startWorker(broker, *jars, configs)
 }
@@ -112,7 +118,8 @@ func (w *world) startWorker(broker *harness.Server, jars string, configs map[str
 	for name, text := range files {
 		w.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
-	worker := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Duser.timezone=UTC", "-cp", filepath.Join(jars, "*"), "org.apache.kafka.connect.cli.ConnectStandalone")
+	worker := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Duser.timezone=UTC",
+		"-cp", filepath.Join(jars, "*"), "org.apache.kafka.connect.cli.ConnectStandalone")
 	worker.Args, worker.Dir = append(worker.Args, slices.Sorted(maps.Keys(files))...), dir
 	worker.Stdout, worker.Stderr = w.Output(), w.Output()
 	w.check(worker.Start())

@@ -65,7 +65,8 @@ func TestGapsInAListedPublication(t *testing.T) {
 	w.awaitCopies(tables...)
 
 	// The stream has v = 1, which must not overwrite the snapshot's v = 2.
-	w.whilePaused("UPDATE removed SET v = 1", "ALTER PUBLICATION shop DROP TABLE removed", "UPDATE removed SET v = 2", "ALTER PUBLICATION shop ADD TABLE removed",
+	w.whilePaused("UPDATE removed SET v = 1", "ALTER PUBLICATION shop DROP TABLE removed",
+		"UPDATE removed SET v = 2", "ALTER PUBLICATION shop ADD TABLE removed",
 		"UPDATE replaced SET v = 1", "DROP TABLE replaced; CREATE TABLE replaced (id int PRIMARY KEY, v int); INSERT INTO replaced VALUES (1, 2)",
 		"ALTER TABLE renamed RENAME TO away", "UPDATE away SET v = 2", "ALTER TABLE away RENAME TO renamed")
 	w.awaitCopies(tables...)
@@ -85,7 +86,8 @@ func TestGapsInAListedPublication(t *testing.T) {
 	w.awaitCopies("unlisted")
 	w.acknowledge(1)
 
-	w.whilePaused("ALTER PUBLICATION shop SET (publish = 'insert')", "UPDATE calm SET v = 4", "ALTER PUBLICATION shop SET (publish = 'insert, update, delete, truncate')")
+	w.whilePaused("ALTER PUBLICATION shop SET (publish = 'insert')", "UPDATE calm SET v = 4",
+		"ALTER PUBLICATION shop SET (publish = 'insert, update, delete, truncate')")
 	w.awaitCopies("calm")
 	w.acknowledge(len(tables))
 
@@ -144,7 +146,8 @@ func TestPublicationForAllTables(t *testing.T) {
 	w.must("PUT", "/source/config", config)
 	w.awaitStatus("source", "streaming")
 
-	w.whilePaused("CREATE TABLE brief (id serial PRIMARY KEY, note text); INSERT INTO brief VALUES (1)", "DELETE FROM brief", "INSERT INTO brief VALUES (2)",
+	w.whilePaused("CREATE TABLE brief (id serial PRIMARY KEY, note text); INSERT INTO brief VALUES (1)",
+		"DELETE FROM brief", "INSERT INTO brief VALUES (2)",
 		"CREATE TABLE staging (id int PRIMARY KEY); INSERT INTO staging VALUES (1); ALTER TABLE staging RENAME TO swapped",
 		"VACUUM FULL vacuumed", "TRUNCATE truncated; INSERT INTO truncated VALUES (1, 1)",
 		"TRUNCATE loaded; ALTER TABLE loaded SET UNLOGGED; INSERT INTO loaded VALUES (2); ALTER TABLE loaded SET LOGGED",
@@ -207,7 +210,8 @@ func TestAttachedPartitions(t *testing.T) {
 	const attach = "ALTER TABLE t ATTACH PARTITION high FOR VALUES FROM (10) TO (20)"
 	for i, statements := range [][]string{{attach}, {"ALTER TABLE t DETACH PARTITION high", "UPDATE high SET v = 'c'", attach}} {
 		w.whilePaused(statements...)
-		if value := string(w.awaitEvents("shop.public.t", 2+i)[1+i].Value); !strings.Contains(value, fmt.Sprintf(`"after":{"id":11,"v":"%c"}`, 'b'+i)) {
+		value := string(w.awaitEvents("shop.public.t", 2+i)[1+i].Value)
+		if !strings.Contains(value, fmt.Sprintf(`"after":{"id":11,"v":"%c"}`, 'b'+i)) {
 			t.Errorf("the event is %s", value)
 		}
 	}

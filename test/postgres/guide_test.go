@@ -31,8 +31,13 @@ func TestGuide(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 
-	sink := regexp.MustCompile("(?s)```\n(connector.class=io.debezium.connector.jdbc.*?)\n```").FindStringSubmatch(w.file("../../docs/reference/postgres-sink.md"))
-	login := settings{"connection.url": w.sink("", nil)["connection.url"], "connection.username": pgtest.User, "connection.password": pgtest.Password}
+	sink := regexp.MustCompile("(?s)```\n(connector.class=io.debezium.connector.jdbc.*?)\n```").
+		FindStringSubmatch(w.file("../../docs/reference/postgres-sink.md"))
+	login := settings{
+		"connection.url":      w.sink("", nil)["connection.url"],
+		"connection.username": pgtest.User,
+		"connection.password": pgtest.Password,
+	}
 	w.connector(slices.Concat([]string{"create", "copy"}, strings.Fields(sink[1]), pairs(login))...)
 	w.awaitRows("copy", "SELECT id, city FROM shop_public_customers", "1|Oslo")
 }
@@ -77,7 +82,8 @@ func TestCreateWaitsForTheSlotAndDeleteNamesIt(t *testing.T) {
 	w.awaitStatus("slow", `"state":"UNASSIGNED"`)
 
 	for _, forget := range []string{"--forget=false", "--forget=true"} {
-		if note := w.connector("delete", "quick", forget); !strings.Contains(note, "pg_drop_replication_slot('quick')") || strings.Contains(note, "group") {
+		note := w.connector("delete", "quick", forget)
+		if !strings.Contains(note, "pg_drop_replication_slot('quick')") || strings.Contains(note, "group") {
 			t.Errorf("with %s, the note is %q", forget, note)
 		}
 	}

@@ -26,7 +26,8 @@ func TestLargeTransaction(t *testing.T) {
 	for written < rows { // the time limit is on each step of progress, not on the whole
 		earlier := written
 		harness.Eventually(t, func() error {
-			if written = get[struct{ Records int }](t, w.server, "/v1/connect/connectors/source/status").Records; written == earlier {
+			written = get[struct{ Records int }](t, w.server, "/v1/connect/connectors/source/status").Records
+			if written == earlier {
 				return fmt.Errorf("%d of %d rows are written", written, rows)
 			}
 			return nil

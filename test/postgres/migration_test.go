@@ -145,7 +145,10 @@ func TestSnapshotsOnlyOnRequest(t *testing.T) {
 	w.createTables("outbox", "other")
 	w.sql("shop", "CREATE TABLE signals (id text PRIMARY KEY, type text, data text)")
 	w.must("PUT", "/source/config", w.source("shop", settings{
-		"snapshot.mode": "never", "publication.autocreate.mode": "all_tables", "table.include.list": "public.o.*", "signal.data.collection": "public.signals",
+		"snapshot.mode":               "never",
+		"publication.autocreate.mode": "all_tables",
+		"table.include.list":          "public.o.*",
+		"signal.data.collection":      "public.signals",
 	}))
 	w.awaitStatus("source", "streaming")
 	operations := func(table, want string) {
@@ -165,7 +168,8 @@ func TestSnapshotsOnlyOnRequest(t *testing.T) {
 	operations("outbox", "cc")
 	w.acknowledge(1)
 
-	if answer := w.call("POST", "/source/snapshot", settings{"table": "public.nosuch"}); !strings.Contains(answer, "400 ") || !strings.Contains(answer, "captures no table") {
+	if answer := w.call("POST", "/source/snapshot", settings{"table": "public.nosuch"}); !strings.Contains(answer, "400 ") ||
+		!strings.Contains(answer, "captures no table") {
 		t.Errorf("for an unknown table: %s", answer)
 	}
 	w.must("PUT", "/source/pause", nil)
@@ -233,7 +237,8 @@ func TestSettingsOfRealConfigurations(t *testing.T) {
 	w.refuses("sink", w.sink("shop.public.t", settings{"db.timezone": "Nowhere"}), "must name a time zone")
 	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"db.timezone": "Europe/Oslo", "table.types": "PARTITIONED TABLE,VIEW"}))
 	w.awaitRows("copy", "TABLE t", "1|2|1000000|2020-07-01 14:00:00")
-	if answer := w.call("POST", "/sink/snapshot", settings{"table": "public.t"}); !strings.Contains(answer, "not a source that takes snapshots") {
+	answer := w.call("POST", "/sink/snapshot", settings{"table": "public.t"})
+	if !strings.Contains(answer, "not a source that takes snapshots") {
 		t.Errorf("a snapshot of a sink: %s", answer)
 	}
 
@@ -241,23 +246,32 @@ func TestSettingsOfRealConfigurations(t *testing.T) {
 	w.awaitStatus("source", "would make every UPDATE and DELETE on the table fail")
 	w.awaitRows("shop", identities, "iff")
 
-	w.refuses("pooled", w.source("pooled", settings{"database.port": startPooler(t), "database.sslmode": "disable"}), "those of PostgreSQL itself")
+	w.refuses("pooled", w.source("pooled", settings{"database.port": startPooler(t), "database.sslmode": "disable"}),
+		"those of PostgreSQL itself")
 }
 
 func TestMicrosecondsOfAvro(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	schema := `{"type":"record","name":"r","fields":[{"name":"at","type":{"type":"long","logicalType":"timestamp-micros"}}]}`
-	if answer := request("POST", w.server.HTTP()+"/v1/registry/subjects/times-value/versions", settings{"schema": schema}); !strings.Contains(answer, `"id":1`) {
+	answer := request("POST", w.server.HTTP()+"/v1/registry/subjects/times-value/versions", settings{"schema": schema})
+	if !strings.Contains(answer, `"id":1`) {
 		t.Fatal(answer)
 	}
 	w.sql("copy", "CREATE TABLE times (at timestamptz)")
 	client, err := kgo.NewClient(kgo.SeedBrokers(w.server.Kafka()), kgo.AllowAutoTopicCreation())
 	w.check(err)
 	defer client.Close()
-	w.check(client.ProduceSync(t.Context(), &kgo.Record{Topic: "times", Value: binary.AppendVarint([]byte{0, 0, 0, 0, 1}, 1_700_049_600_000_001)}).FirstErr())
+	w.check(client.ProduceSync(t.Context(), &kgo.Record{
+		Topic: "times",
+		Value: binary.AppendVarint([]byte{0, 0, 0, 0, 1}, 1_700_049_600_000_001),
+	}).FirstErr())
 	w.must("PUT", "/sink/config", w.sink("times", settings{
-		"value.converter": "AvroConverter", "table.name.format": "times", "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false",
+		"value.converter":   "AvroConverter",
+		"table.name.format": "times",
+		"insert.mode":       "insert",
+		"primary.key.mode":  "none",
+		"delete.enabled":    "false",
 	}))
 	w.awaitRows("copy", "TABLE times", "2023-11-15 12:00:00.000001+00")
 }

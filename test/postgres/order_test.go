@@ -22,7 +22,8 @@ type linked struct {
 // newLinked starts the source, whose snapshot has children before their parents.
 func newLinked(w *world, name, actions string) *linked {
 	l := &linked{world: w, name: name, cascades: strings.Contains(actions, "CASCADE")}
-	w.both("CREATE SCHEMA " + name + "; SET search_path = " + name + "; " + strings.ReplaceAll(w.file("testdata/linked.sql"), "ACTIONS", actions))
+	w.both("CREATE SCHEMA " + name + "; SET search_path = " + name +
+		"; " + strings.ReplaceAll(w.file("testdata/linked.sql"), "ACTIONS", actions))
 	l.run(w.file("testdata/linked_changes.sql"))
 	l.run(`INSERT INTO customer VALUES (1, 'first'); INSERT INTO purchase SELECT n, 1 FROM generate_series(1, 40) n;
 		INSERT INTO line SELECT n, n / 3 FROM generate_series(3, 120) n; INSERT INTO category SELECT n, nullif(n + 1, 41) FROM generate_series(1, 40) n`)

@@ -17,7 +17,15 @@ func TestTypesRoundTrip(t *testing.T) {
 	w.awaitStatus("source", "streaming")
 	w.change()
 	// The columns that are left out lose something in Debezium's mappings: NaN, zones, months or zeros at either end.
-	lossy := map[string]string{"numbers": "fixed,free", "texts": "doc", "times": "zoned,span", "others": "composite", "arrays": "frees", "toasted": "", "defaults": ""}
+	lossy := map[string]string{
+		"numbers":  "fixed,free",
+		"texts":    "doc",
+		"times":    "zoned,span",
+		"others":   "composite",
+		"arrays":   "frees",
+		"toasted":  "",
+		"defaults": "",
+	}
 	var topics []string
 	for table := range lossy {
 		topics = append(topics, "shop.public."+table)
@@ -39,7 +47,8 @@ func TestGuards(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const name = `"a""; DROP TABLE t; --"`
-	w.sql("shop", "CREATE TABLE t (id int PRIMARY KEY, "+name+" int); INSERT INTO t VALUES (1, 1), (2, -1), (3, 3); CREATE TABLE "+name+" (n int)")
+	w.sql("shop", "CREATE TABLE t (id int PRIMARY KEY, "+name+
+		" int); INSERT INTO t VALUES (1, 1), (2, -1), (3, 3); CREATE TABLE "+name+" (n int)")
 	for want, more := range map[string]settings{
 		"no replica identity": nil, "password authentication failed": {"database.password": "wrong"},
 		"would change the data": {"column.mask.with.5.chars": "public.t.id"}, "does not exist": {"publication.autocreate.mode": "disabled"},
@@ -51,7 +60,11 @@ func TestGuards(t *testing.T) {
 
 	// A refused row becomes a dead letter, and its neighbours are written.
 	w.sql("copy", "CREATE TABLE t (id int PRIMARY KEY, "+name+" int CHECK ("+name+" > 0))")
-	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"quote.identifiers": "true", "schema.evolution": "basic", "errors.tolerance": "all"}))
+	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{
+		"quote.identifiers": "true",
+		"schema.evolution":  "basic",
+		"errors.tolerance":  "all",
+	}))
 	w.awaitRows("copy", "TABLE t ORDER BY id", "1|1\n3|3")
 	w.sql("shop", "ALTER TABLE t ADD more text; INSERT INTO t VALUES (4, 4, 'new')")
 	w.awaitRows("copy", "SELECT more FROM t WHERE id = 4", "new")

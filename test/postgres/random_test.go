@@ -22,7 +22,10 @@ var (
 // named the cause, and they end equal once the test has followed its advice.
 func TestRandomMigrations(t *testing.T) {
 	t.Parallel()
-	for version, open := range map[string]func(*testing.T) *world{"installed": func(t *testing.T) *world { return newWorld(t) }, "18": newWorldOn18} {
+	for version, open := range map[string]func(*testing.T) *world{
+		"installed": func(t *testing.T) *world { return newWorld(t) },
+		"18":        newWorldOn18,
+	} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			w := open(t)
@@ -98,14 +101,21 @@ type column struct{ name, value, widerType, widerValue string }
 var historyTables = []string{"item", "line", "node"}
 
 func newHistory(w *world, seed int, copies ...string) *history {
-	return &history{world: w, seed: seed, name: fmt.Sprint("seed", seed), random: rand.New(rand.NewPCG(uint64(seed), 0)), copies: copies, columns: []*column{
-		{"day", "date '2020-01-01' + n", "timestamp", "timestamp '2020-01-01' + n * interval '61 minutes 1 second'"},
-		{"ratio", "n / 7.0", "float8", "n / 7.0"},
-		{"amount", "n", "bigint", "n::bigint << 33"},
-		{"price", "n / 7.0", "numeric(14, 5)", "n + 1 / 7.0"},
-		{"seen", "timestamp '2020-01-01' + n * interval '1 ms'", "timestamp(6)", "timestamp '2020-01-01 00:00:00.000001' + n * interval '1 ms'"},
-		{"label", "n::text", "text", "repeat(n::text, 9)"},
-	}}
+	return &history{
+		world:  w,
+		seed:   seed,
+		name:   fmt.Sprint("seed", seed),
+		random: rand.New(rand.NewPCG(uint64(seed), 0)),
+		copies: copies,
+		columns: []*column{
+			{"day", "date '2020-01-01' + n", "timestamp", "timestamp '2020-01-01' + n * interval '61 minutes 1 second'"},
+			{"ratio", "n / 7.0", "float8", "n / 7.0"},
+			{"amount", "n", "bigint", "n::bigint << 33"},
+			{"price", "n / 7.0", "numeric(14, 5)", "n + 1 / 7.0"},
+			{"seen", "timestamp '2020-01-01' + n * interval '1 ms'", "timestamp(6)", "timestamp '2020-01-01 00:00:00.000001' + n * interval '1 ms'"},
+			{"label", "n::text", "text", "repeat(n::text, 9)"},
+		},
+	}
 }
 
 func (h *history) String() string { return strings.Join(h.log, ";\n") }
@@ -219,7 +229,12 @@ func (h *history) migrate() {
 		h.insertItem(h.nextID())
 		h.awaitStatus(h.name, `\"`+added+`\" was added`)
 	default:
-		kind := [][2]string{{"text NOT NULL DEFAULT 'NO'", "n::text"}, {"int NOT NULL DEFAULT 7", "n"}, {"bool NOT NULL DEFAULT true", "n > 500"}, {"int", "n"}}[h.random.IntN(4)]
+		kind := [][2]string{
+			{"text NOT NULL DEFAULT 'NO'", "n::text"},
+			{"int NOT NULL DEFAULT 7", "n"},
+			{"bool NOT NULL DEFAULT true", "n > 500"},
+			{"int", "n"},
+		}[h.random.IntN(4)]
 		h.run("shop", "ALTER TABLE item ADD %s %s", added, kind[0])
 		h.columns = append(h.columns, &column{name: added, value: kind[1]})
 	}
@@ -282,7 +297,9 @@ func (h *history) finish() (unaided bool) {
 	sink := "/" + h.name + "sink"
 	status := func() string { return h.call("GET", sink+"/status", nil) }
 	failure := h.awaitEnd("copy", status)
-	if failure != "" && (h.late == nil || !strings.Contains(failure, "would round") && !strings.Contains(failure, "out of range") && !strings.Contains(failure, "too long")) {
+	if failure != "" &&
+		(h.late == nil ||
+			!strings.Contains(failure, "would round") && !strings.Contains(failure, "out of range") && !strings.Contains(failure, "too long")) {
 		h.Fatalf("seed %d: the sink has failed: %s\n%s", h.seed, failure, h)
 	}
 	for _, widen := range h.late {

@@ -37,17 +37,23 @@ func TestOutboxRowIsRoutedOnce(t *testing.T) {
 	if w.sql("shop", "SELECT current_setting('server_version_num')::int < 150000") == "t" {
 		published = "ALL TABLES"
 	}
-	w.sql("shop", "CREATE TABLE outbox"+columns+" PARTITION BY RANGE (id); CREATE PUBLICATION shop FOR "+published+" WITH (publish_via_partition_root)")
+	w.sql("shop", "CREATE TABLE outbox"+columns+
+		" PARTITION BY RANGE (id); CREATE PUBLICATION shop FOR "+published+" WITH (publish_via_partition_root)")
 	w.must("PUT", "/source/config", w.source("shop", settings{
-		"publication.autocreate.mode": "disabled", "errors.tolerance": "all", "transforms": "o", "transforms.o.type": "io.debezium.transforms.outbox.EventRouter",
+		"publication.autocreate.mode": "disabled",
+		"errors.tolerance":            "all",
+		"transforms":                  "o",
+		"transforms.o.type":           "io.debezium.transforms.outbox.EventRouter",
 	}))
 	w.awaitStatus("source", "streaming")
-	w.whilePaused("CREATE TABLE first PARTITION OF outbox FOR VALUES FROM (0) TO (10)", "INSERT INTO outbox VALUES (1)", "CREATE TABLE other"+columns, "INSERT INTO other VALUES (2)")
+	w.whilePaused("CREATE TABLE first PARTITION OF outbox FOR VALUES FROM (0) TO (10)",
+		"INSERT INTO outbox VALUES (1)", "CREATE TABLE other"+columns, "INSERT INTO other VALUES (2)")
 	w.awaitEvents("outbox.event.order", 2)
 	w.awaitStatus("source", `"unacknowledged_losses","number":0`)
 
 	// A snapshot of an attached partition, or after a gap, cannot tell which rows are in the stream.
-	w.whilePaused("CREATE SCHEMA away; CREATE TABLE away.second" + columns + "; INSERT INTO away.second VALUES (11); ALTER TABLE outbox ATTACH PARTITION away.second FOR VALUES FROM (10) TO (20)")
+	w.whilePaused("CREATE SCHEMA away; CREATE TABLE away.second" + columns +
+		"; INSERT INTO away.second VALUES (11); ALTER TABLE outbox ATTACH PARTITION away.second FOR VALUES FROM (10) TO (20)")
 	w.awaitStatus("source", `the outbox \"public.outbox\" may have become messages twice`)
 	w.acknowledge(1)
 	w.sql("shop", "INSERT INTO other VALUES (3)")
@@ -66,7 +72,10 @@ func TestFirstSnapshotOfAnOutboxWarnsOnlyOfAnOverlap(t *testing.T) {
 	w := newWorld(t)
 	w.sql("shop", "CREATE TABLE first"+columns+"INSERT INTO first VALUES (1); CREATE TABLE wider"+columns+"INSERT INTO wider VALUES (2)")
 	w.must("PUT", "/source/config", w.source("shop", settings{
-		"publication.autocreate.mode": "all_tables", "table.include.list": "public.first", "transforms": "o", "transforms.o.type": "io.debezium.transforms.outbox.EventRouter",
+		"publication.autocreate.mode": "all_tables",
+		"table.include.list":          "public.first",
+		"transforms":                  "o",
+		"transforms.o.type":           "io.debezium.transforms.outbox.EventRouter",
 	}))
 	w.awaitEvents("outbox.event.order", 1)
 	w.sql("shop", "CREATE TABLE busy"+columns)
@@ -97,7 +106,11 @@ func TestForgottenSinkCopiesNumbersExactlyAgain(t *testing.T) {
 		}
 	}
 	sink := w.sink("amounts", settings{
-		"value.converter.schemas.enable": "false", "table.name.format": "amounts", "primary.key.mode": "record_value", "primary.key.fields": "id", "delete.enabled": "false",
+		"value.converter.schemas.enable": "false",
+		"table.name.format":              "amounts",
+		"primary.key.mode":               "record_value",
+		"primary.key.fields":             "id",
+		"delete.enabled":                 "false",
 	})
 	for range 2 {
 		if answer := w.call("PUT", "/amounts/config", sink); !strings.HasPrefix(answer, "201") || strings.Contains(answer, "warnings") {

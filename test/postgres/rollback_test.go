@@ -264,7 +264,10 @@ func TestSourceAfterARollbackOfASnapshot(t *testing.T) {
 	w := newWorld(t)
 	w.createTables("old", "kept", "lost")
 	capture := func(tables string) {
-		w.must("PUT", "/source/config", w.source("shop", settings{"publication.autocreate.mode": "all_tables", "table.include.list": "public.(" + tables + ")"}))
+		w.must("PUT", "/source/config", w.source("shop", settings{
+			"publication.autocreate.mode": "all_tables",
+			"table.include.list":          "public.(" + tables + ")",
+		}))
 		w.must("PUT", "/source/resume", nil)
 	}
 	failAfterSnapshot := func(table, tables string) {

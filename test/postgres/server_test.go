@@ -29,7 +29,11 @@ func TestTLS(t *testing.T) {
 
 	source := func(mode, root, client string) settings {
 		return w.source("shop", settings{
-			"database.user": "secure", "database.sslmode": mode, "database.sslrootcert": root, "database.sslcert": client, "database.sslkey": client + "-key",
+			"database.user":        "secure",
+			"database.sslmode":     mode,
+			"database.sslrootcert": root,
+			"database.sslcert":     client,
+			"database.sslkey":      client + "-key",
 		})
 	}
 	for want, config := range map[string]settings{
@@ -39,7 +43,11 @@ func TestTLS(t *testing.T) {
 		w.refuses("source", config, want)
 	}
 	url := fmt.Sprintf("jdbc:postgresql://127.0.0.1:%d/copy?sslmode=verify-full&sslrootcert=ca&sslcert=secure&sslkey=secure-key", w.db.Port)
-	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"connection.url": url, "connection.username": "secure", "schema.evolution": "basic"}))
+	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{
+		"connection.url":      url,
+		"connection.username": "secure",
+		"schema.evolution":    "basic",
+	}))
 	for i, mode := range []string{"verify-full", "verify-ca", "require", "prefer", "allow"} {
 		w.must("PUT", "/source/config", source(mode, "ca", "secure"))
 		w.awaitStatus("source", "streaming")

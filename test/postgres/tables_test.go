@@ -30,7 +30,11 @@ func TestTablesThatCannotBeCaptured(t *testing.T) {
 	w := newWorld(t)
 	w.sql("shop", `CREATE TABLE "заказ" (id int PRIMARY KEY); CREATE TABLE "товар" (id int PRIMARY KEY); CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
 		CREATE TABLE moves (id int PRIMARY KEY DEFERRABLE); ALTER TABLE moves REPLICA IDENTITY FULL; CREATE PUBLICATION everything FOR ALL TABLES`)
-	config := w.source("shop", settings{"schema.include.list": "public", "column.exclude.list": "public.moves.nosuch", "message.key.columns": "public.moves:nosuch"})
+	config := w.source("shop", settings{
+		"schema.include.list": "public",
+		"column.exclude.list": "public.moves.nosuch",
+		"message.key.columns": "public.moves:nosuch",
+	})
 	w.refuses("source", config, "would share the topic")
 	w.refuses("source", config, "is deferrable")
 	w.refuses("source", w.source("shop", settings{"table.include.list": "public.moves"}), "is deferrable")
@@ -39,7 +43,11 @@ func TestTablesThatCannotBeCaptured(t *testing.T) {
 		CREATE TABLE a.tree (id int) PARTITION BY RANGE (id); CREATE TABLE a.leaf PARTITION OF a.tree (PRIMARY KEY (id) DEFERRABLE) DEFAULT`)
 	w.refuses("source", w.source("shop", settings{"table.include.list": "a.b.c"}), "differs only in '.' and '_'")
 	for table, key := range map[string]string{"a.list": "place", "a.pair": "x", "a.tree": "id"} {
-		w.refuses("source", w.source("shop", settings{"table.include.list": table, "message.key.columns": table + ":" + key, "publish.via.partition.root": "true"}), "is deferrable")
+		w.refuses("source", w.source("shop", settings{
+			"table.include.list":         table,
+			"message.key.columns":        table + ":" + key,
+			"publish.via.partition.root": "true",
+		}), "is deferrable")
 	}
 	w.warns(w.source("shop", settings{"table.include.list": "a.list", "message.key.columns": "a.list:v"}), "no unique index")
 	w.sql("shop", "DROP SCHEMA a, a_b CASCADE")
@@ -138,7 +146,11 @@ func TestPlaceholderWithoutARow(t *testing.T) {
 	}
 
 	w.must("PUT", "/journal/config", w.sink("shop.public.t", settings{
-		"schema.evolution": "basic", "table.name.format": "journal", "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false",
+		"schema.evolution":  "basic",
+		"table.name.format": "journal",
+		"insert.mode":       "insert",
+		"primary.key.mode":  "none",
+		"delete.enabled":    "false",
 	}))
 	w.awaitStatus("journal", "which insert.mode=insert needs")
 	w.awaitRows("copy", "SELECT count(*), count(big) FROM journal", "3|3")
@@ -166,13 +178,24 @@ func TestValuesThatGetLost(t *testing.T) {
 	w.awaitStatus("source", "were written as null")
 
 	for name, converter := range map[string]string{
-		"proto": "io.confluent.connect.protobuf.ProtobufConverter", "avro": "io.confluent.connect.avro.AvroConverter", "json": "org.apache.kafka.connect.json.JsonConverter",
+		"proto": "io.confluent.connect.protobuf.ProtobufConverter",
+		"avro":  "io.confluent.connect.avro.AvroConverter",
+		"json":  "org.apache.kafka.connect.json.JsonConverter",
 	} {
-		w.must("PUT", "/"+name+"/config", w.source(name, settings{"table.include.list": "public.p", "value.converter": converter, "varbit.handling.mode": "string"}))
+		w.must("PUT", "/"+name+"/config", w.source(name, settings{
+			"table.include.list":   "public.p",
+			"value.converter":      converter,
+			"varbit.handling.mode": "string",
+		}))
 		w.awaitEvents(name+".public.p", 2)
 		w.must("PUT", "/"+name+"sink/config", w.sink(name+".public.p", settings{
-			"schema.evolution": "basic", "value.converter": converter, "table.name.format": name, "transforms": "row,fields", "transforms.row.type": "ExtractNewRecordState",
-			"transforms.fields.type": "org.apache.kafka.connect.transforms.ReplaceField$Value", "transforms.fields.renames": "at:clock",
+			"schema.evolution":          "basic",
+			"value.converter":           converter,
+			"table.name.format":         name,
+			"transforms":                "row,fields",
+			"transforms.row.type":       "ExtractNewRecordState",
+			"transforms.fields.type":    "org.apache.kafka.connect.transforms.ReplaceField$Value",
+			"transforms.fields.renames": "at:clock",
 		}))
 		w.awaitRows("copy", "TABLE "+name+" ORDER BY id", "1|12.345|01:02:00+00|0|0010\n2|1|||")
 	}

@@ -78,7 +78,8 @@ func (w *world) awaitRows(database, sql, want string) {
 	w.Helper()
 	harness.Eventually(w, func() error {
 		if got, err := w.try(database, sql); err != nil || got != want {
-			return fmt.Errorf("%s gives %.2000q, %v; want %.2000q; connectors: %s", sql, got, err, want, w.call("GET", "?expand=status", nil)) //nolint:errorlint // err may be nil
+			//nolint:errorlint // err may be nil
+			return fmt.Errorf("%s gives %.2000q, %v; want %.2000q; connectors: %s", sql, got, err, want, w.call("GET", "?expand=status", nil))
 		}
 		return nil
 	})

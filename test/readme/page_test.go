@@ -58,7 +58,8 @@ func (e example) compare(out string) error {
 	}
 	for _, want := range printsPattern.FindAllStringSubmatch(e.code, -1) {
 		var found bool
-		if _, out, found = strings.Cut(out, want[1]); !found {
+		_, out, found = strings.Cut(out, want[1])
+		if !found {
 			return fmt.Errorf("the output lacks %q", want[1])
 		}
 	}

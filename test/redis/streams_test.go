@@ -31,7 +31,8 @@ func TestGroupOverCrashes(t *testing.T) {
 		if err := c.XGroupCreateMkStream(t.Context(), stream, "g", "0").Err(); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.XGroupCreateMkStream(t.Context(), stream, "g", "0").Err(); err == nil || err.Error() != "BUSYGROUP Consumer Group name already exists" {
+		if err := c.XGroupCreateMkStream(t.Context(), stream, "g", "0").Err(); err == nil ||
+			err.Error() != "BUSYGROUP Consumer Group name already exists" {
 			t.Errorf("the same group again: %v", err)
 		}
 		pending := map[string]string{}
@@ -50,7 +51,13 @@ func TestGroupOverCrashes(t *testing.T) {
 				s.Kill()
 				s.Restart()
 			}
-			got, err := c.XReadGroup(t.Context(), &redis.XReadGroupArgs{Group: "g", Consumer: "one", Streams: []string{stream, ">"}, Count: 100, Block: time.Second}).Result()
+			got, err := c.XReadGroup(t.Context(), &redis.XReadGroupArgs{
+				Group:    "g",
+				Consumer: "one",
+				Streams:  []string{stream, ">"},
+				Count:    100,
+				Block:    time.Second,
+			}).Result()
 			if err != nil || len(got) != 1 || len(got[0].Messages) != len(sent) {
 				t.Fatalf("round %d: %d streams, %v", round, len(got), err)
 			}
@@ -67,7 +74,13 @@ func TestGroupOverCrashes(t *testing.T) {
 			s.Kill()
 			s.Restart()
 		}
-		claimed, _, err := c.XAutoClaim(t.Context(), &redis.XAutoClaimArgs{Stream: stream, Group: "g", Consumer: "two", Start: "0", Count: 100}).Result()
+		claimed, _, err := c.XAutoClaim(t.Context(), &redis.XAutoClaimArgs{
+			Stream:   stream,
+			Group:    "g",
+			Consumer: "two",
+			Start:    "0",
+			Count:    100,
+		}).Result()
 		if err != nil || len(claimed) != len(pending) {
 			t.Fatalf("%d are pending, want %d: %v", len(claimed), len(pending), err)
 		}
@@ -106,7 +119,11 @@ func TestKafkaReadsAStream(t *testing.T) {
 	if want := `[k=v =p ={"name":"Ada","age":"36"}]`; fmt.Sprint(got) != want {
 		t.Errorf("Kafka reads %s, want %s", got, want)
 	}
-	if err := k.ProduceSync(ctx, &kgo.Record{Topic: "people.eu", Value: []byte("from Kafka"), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}}}).FirstErr(); err != nil {
+	if err := k.ProduceSync(ctx, &kgo.Record{
+		Topic:   "people.eu",
+		Value:   []byte("from Kafka"),
+		Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}},
+	}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	last, err := c.XRevRangeN(t.Context(), "people:eu", "+", "-", 1).Result()
@@ -148,7 +165,8 @@ func TestWaiting(t *testing.T) {
 	if r := <-got; len(r) != 1 || len(r[0].Messages) != 1 {
 		t.Errorf("who waits gets %v", r)
 	}
-	if err := c.XRead(t.Context(), &redis.XReadArgs{Streams: []string{"jobs", "$"}, Block: 10 * time.Millisecond}).Err(); !errors.Is(err, redis.Nil) {
+	err := c.XRead(t.Context(), &redis.XReadArgs{Streams: []string{"jobs", "$"}, Block: 10 * time.Millisecond}).Err()
+	if !errors.Is(err, redis.Nil) {
 		t.Errorf("a wait in vain: %v", err)
 	}
 }

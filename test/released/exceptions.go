@@ -49,7 +49,8 @@ const notRun = "not run"
 func parseExceptions(text string) (map[string]exceptions, error) {
 	all := map[string]exceptions{}
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		fields := strings.Split(line, " | ")

@@ -106,7 +106,8 @@ func (r *release) checkPackage(ctx context.Context, pkg string, tests []string) 
 }
 
 func (r *release) goTest(ctx context.Context, pkg string, tests ...string) (results, error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-json", "-vet=off", "-count=1", "-timeout=30m", "-run=^("+strings.Join(tests, "|")+")$", "./"+pkg)
+	cmd := exec.CommandContext(ctx, "go", "test", "-json", "-vet=off", "-count=1",
+		"-timeout=30m", "-run=^("+strings.Join(tests, "|")+")$", "./"+pkg)
 	cmd.Dir, cmd.Stderr = filepath.Join(r.dir, "test"), os.Stderr
 	cmd.Env = append(cmd.Environ(), "POLYLOG_BINARY="+r.binary)
 	if r.commit == "e10f93a" || r.commit == "2fcfbc7" { // their tests would leave some listeners at the default ports
@@ -132,7 +133,8 @@ func parseEvents(pkg string, out []byte) (got results, rest []byte) {
 			continue
 		}
 		x := got[pkg+"/"+e.Test]
-		switch x.output = append(x.output, e.Output...); e.Action {
+		x.output = append(x.output, e.Output...)
+		switch e.Action {
 		case "run":
 			x.action = fail // a test that panics or hangs has no further event
 		case pass, fail, skip:

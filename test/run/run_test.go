@@ -48,8 +48,10 @@ func expect(t *testing.T, cmd *exec.Cmd, code int, stdout, inStderr string) {
 	var errs strings.Builder
 	cmd.Stderr = &errs
 	out, _ := cmd.Output()
-	if cmd.ProcessState.ExitCode() != code || string(out) != stdout || !strings.Contains(errs.String(), inStderr) || inStderr == "" && errs.Len() > 0 {
-		t.Errorf("%s\ngot %v, stdout %q, stderr %q\nwant exit code %d, stdout %q, %q in stderr", cmd.Args[2], cmd.ProcessState, out, &errs, code, stdout, inStderr)
+	if cmd.ProcessState.ExitCode() != code || string(out) != stdout ||
+		!strings.Contains(errs.String(), inStderr) || inStderr == "" && errs.Len() > 0 {
+		t.Errorf("%s\ngot %v, stdout %q, stderr %q\nwant exit code %d, stdout %q, %q in stderr",
+			cmd.Args[2], cmd.ProcessState, out, &errs, code, stdout, inStderr)
 	}
 }
 
@@ -166,7 +168,13 @@ func (s *session) finish(rest string, code int) {
 }
 
 func TestServerOutlastsASignal(t *testing.T) {
-	for name, signal := range map[string]syscall.Signal{"INT": syscall.SIGINT, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP, "QUIT": syscall.SIGQUIT, "USR1": syscall.SIGUSR1} {
+	for name, signal := range map[string]syscall.Signal{
+		"INT":  syscall.SIGINT,
+		"TERM": syscall.SIGTERM,
+		"HUP":  syscall.SIGHUP,
+		"QUIT": syscall.SIGQUIT,
+		"USR1": syscall.SIGUSR1,
+	} {
 		s := start(t, `exec polylog run -- bash -c '
 			trap "echo last | polylog produce t 2>/dev/null; polylog consume t --exit; exit 9" `+name+`
 			echo ready; while :; do tail -f /dev/null & wait; done'`)

@@ -16,7 +16,11 @@ import (
 func Download(ctx context.Context, address, prefix, dir string) (paths []string, err error) {
 	transport := &http.Transport{DisableCompression: true}
 	defer transport.CloseIdleConnections()
-	c, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: "us-east-1", Transport: transport})
+	c, err := minio.New(address, &minio.Options{
+		Creds:     credentials.NewStaticV4(AccessKey, SecretKey, ""),
+		Region:    "us-east-1",
+		Transport: transport,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,8 @@ func Start(t *testing.T) string {
 	}()
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		if <-ended; t.Failed() {
+		<-ended
+		if t.Failed() {
 			text, _ := os.ReadFile(log.Name())
 			t.Logf("the end of SeaweedFS's log:\n%s", text[max(0, len(text)-8000):])
 		}
@@ -61,7 +62,8 @@ func Start(t *testing.T) string {
 			t.Fatal("SeaweedFS has exited")
 		default:
 		}
-		if harness.LoopbackSockets(t, cmd.Process.Pid); t.Failed() {
+		harness.LoopbackSockets(t, cmd.Process.Pid)
+		if t.Failed() {
 			t.FailNow()
 		}
 		created := c.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}) // it fails from the second time on

@@ -44,7 +44,8 @@ func (h *history) note(r *kgo.Record, change func(*fate)) {
 	if h.records[at] == nil {
 		h.records[at] = &fate{value: string(r.Value)}
 	}
-	if change(h.records[at]); h.records[at].value != string(r.Value) {
+	change(h.records[at])
+	if h.records[at].value != string(r.Value) {
 		h.t.Errorf("%v is %q and %q", at, h.records[at].value, r.Value)
 	}
 }
@@ -86,7 +87,8 @@ func (h *history) letter(r *kgo.Record) {
 	}
 	of := &kgo.Record{Partition: int32(says["__dlq.errors.partition"]), Offset: int64(says["__dlq.errors.offset"]), Value: r.Value}
 	h.note(of, func(f *fate) {
-		if f.letters++; !f.rejecting && says["__dlq.errors.delivery.count"] != deliveryLimit {
+		f.letters++
+		if !f.rejecting && says["__dlq.errors.delivery.count"] != deliveryLimit {
 			h.t.Errorf("a record was given up early: %v", says)
 		}
 	})
@@ -98,7 +100,8 @@ func (h *history) letter(r *kgo.Record) {
 func (h *history) judge() {
 	letters := 0
 	for at, f := range h.records {
-		switch letters += f.letters; {
+		letters += f.letters
+		switch {
 		case f.letters == 0 && (!f.accepting || f.verdict == kgo.AckReject):
 			h.t.Errorf("%v is lost: %+v", at, f)
 		case f.letters > 1 || f.letters == 1 && f.verdict == kgo.AckAccept:

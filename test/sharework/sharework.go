@@ -150,7 +150,8 @@ func (w *worker) flush(ctx context.Context) map[int32]bool {
 func (l *Load) work(ctx context.Context, log *clientLog) {
 	ctx, vanish := context.WithCancel(ctx)
 	w := &worker{answers: map[int32]bool{}}
-	w.Client = l.client(kgo.WithContext(ctx), kgo.ShareGroup(group), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(100), kgo.ShareAckCallback(w.answered),
+	w.Client = l.client(kgo.WithContext(ctx), kgo.ShareGroup(group),
+		kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(100), kgo.ShareAckCallback(w.answered),
 		kgo.WithLogger(log), kgo.Dialer(func(_ context.Context, network, address string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, address)
 			if err == nil {
@@ -171,7 +172,8 @@ func (l *Load) work(ctx context.Context, log *clientLog) {
 			l.vanished.Add(1)
 			return
 		case n < 5 && len(records) > 0:
-			if w.MarkAcks(kgo.AckRenew, records...); w.flush(ctx)[records[0].Partition] {
+			w.MarkAcks(kgo.AckRenew, records...)
+			if w.flush(ctx)[records[0].Partition] {
 				l.renewals.Add(1)
 			}
 		}

@@ -54,7 +54,8 @@ func (e *endpoint) await(t *testing.T, want int) {
 		defer e.mu.Unlock()
 		got := 0
 		for key, bodies := range e.accepted {
-			if got += len(bodies); key != "" && !slices.IsSorted(bodies) {
+			got += len(bodies)
+			if key != "" && !slices.IsSorted(bodies) {
 				t.Fatalf("the order of key %s is %v", key, bodies)
 			}
 		}
@@ -167,7 +168,8 @@ func TestQueueComesAndGoes(t *testing.T) {
 	s.await(status, `"healthy":true`, `"lag":0`)
 
 	text, _ := json.Marshal(map[string]string{"connector.class": "polylog.HttpSink", "queues": "events", "url": e.URL})
-	if code, answer := s.call("PUT", "/v1/connect/connectors/wrong/config", text); code != http.StatusBadRequest || !strings.Contains(answer, "is a topic or stream") {
+	code, answer := s.call("PUT", "/v1/connect/connectors/wrong/config", text)
+	if code != http.StatusBadRequest || !strings.Contains(answer, "is a topic or stream") {
 		t.Errorf("with a topic as a queue: %d %s", code, answer)
 	}
 }
@@ -215,7 +217,12 @@ func TestWebhook(t *testing.T) {
 	defer front.Close()
 	sender.cli("topic", "create", "outbox", "--partitions", "1")
 	sender.must("POST", "/v1/topics/outbox/records", []newRecord{{Value: "one"}, {Value: "two"}})
-	config := map[string]string{"connector.class": "polylog.HttpSink", "topics": "outbox", "url": front.URL + "/v1/webhooks/in", "signing.secret": secret}
+	config := map[string]string{
+		"connector.class": "polylog.HttpSink",
+		"topics":          "outbox",
+		"url":             front.URL + "/v1/webhooks/in",
+		"signing.secret":  secret,
+	}
 	sender.connector("out", config)
 	if got := receiver.cli("consume", "inbox", "--num", "2"); got != "one\ntwo\n" {
 		t.Errorf("the webhook has written %q", got)
@@ -227,7 +234,8 @@ func TestWebhook(t *testing.T) {
 
 	config["url"] = sender.HTTP() + "/v1/topics/outbox/records"
 	text, _ := json.Marshal(config)
-	if status, answer := sender.call("PUT", "/v1/connect/connectors/loop/config", text); status != http.StatusBadRequest || !strings.Contains(answer, "listener of this cluster") {
+	status, answer := sender.call("PUT", "/v1/connect/connectors/loop/config", text)
+	if status != http.StatusBadRequest || !strings.Contains(answer, "listener of this cluster") {
 		t.Errorf("with the server's own address: %d %s", status, answer)
 	}
 }

@@ -22,7 +22,8 @@ func TestWebhookRefusesATargetThatNeedsKeys(t *testing.T) {
 	s.cli("topic", "create", "latest", "--config", "cleanup.policy=compact")
 	for _, target := range []string{"kin", "work.fifo", "latest"} {
 		for _, verb := range []string{"validate", "create"} {
-			s.refused("needs a key", "connector", verb, "in", "connector.class=HttpSource", "topic="+target, "signature.scheme=github", "signing.secret=0123456789abcdef")
+			s.refused("needs a key", "connector", verb, "in", "connector.class=HttpSource", "topic="+target,
+				"signature.scheme=github", "signing.secret=0123456789abcdef")
 		}
 	}
 }

@@ -28,7 +28,8 @@ func (s server) putAsOwner(name string, config map[string]string, want int, word
 	s.t.Helper()
 	text, _ := json.Marshal(config)
 	login := "Basic " + base64.StdEncoding.EncodeToString([]byte("ann:secret"))
-	if status, answer := s.call("PUT", "/v1/connect/connectors/"+name+"/config", text, "Authorization", login); status != want || !strings.Contains(answer, words) {
+	status, answer := s.call("PUT", "/v1/connect/connectors/"+name+"/config", text, "Authorization", login)
+	if status != want || !strings.Contains(answer, words) {
 		s.t.Fatalf("storing %s: %d %s, want %d and %q", name, status, answer, want, words)
 	}
 }
@@ -64,7 +65,8 @@ func (s server) hook(path, secret, id, body string, want int, words string) (ans
 	s.t.Helper()
 	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write([]byte(body))
-	status, answer := s.call("POST", "/v1/webhooks/"+path, []byte(body), "X-Hub-Signature-256", fmt.Sprintf("sha256=%x", mac.Sum(nil)), "X-GitHub-Delivery", id)
+	status, answer := s.call("POST", "/v1/webhooks/"+path, []byte(body),
+		"X-Hub-Signature-256", fmt.Sprintf("sha256=%x", mac.Sum(nil)), "X-GitHub-Delivery", id)
 	if status != want || !strings.Contains(answer, words) {
 		s.t.Fatalf("%s with %.20q: %d %s, want %d and %q", path, body, status, answer, want, words)
 	}
@@ -72,7 +74,12 @@ func (s server) hook(path, secret, id, body string, want int, words string) (ans
 }
 
 func hookTo(topic string) map[string]string {
-	return map[string]string{"connector.class": "polylog.HttpSource", "topic": topic, "signature.scheme": "github", "signing.secret": hookSecret}
+	return map[string]string{
+		"connector.class":  "polylog.HttpSource",
+		"topic":            topic,
+		"signature.scheme": "github",
+		"signing.secret":   hookSecret,
+	}
 }
 
 func TestWebhookRightIsWithdrawn(t *testing.T) {
@@ -119,7 +126,9 @@ func TestWebhookAnswers(t *testing.T) {
 	}
 	s.hook("a", "wrong", "1", "", http.StatusUnauthorized, "")
 	s.await("/v1/connect/connectors/a/status", `"records":1`, `"unsigned_requests","number":1`, `"healthy":true`)
-	if got := s.cli("connector", "validate", "named", "connector.class=HttpSource", "topic=inbox", "signature.scheme=github", "signing.secret="+hookSecret); !strings.Contains(got, "are valid") {
+	got := s.cli("connector", "validate", "named", "connector.class=HttpSource", "topic=inbox",
+		"signature.scheme=github", "signing.secret="+hookSecret)
+	if !strings.Contains(got, "are valid") {
 		t.Errorf("validating with a name: %s", got)
 	}
 

@@ -27,15 +27,25 @@ const orderSchema = `{"type":"struct","fields":[
 	{"field":"tags","type":"map","optional":true,"keys":{"type":"string"},"values":{"type":"boolean"}}]}`
 
 func order(n int) newRecord {
-	return newRecord{Key: fmt.Sprint(n), Value: json.RawMessage(fmt.Sprintf(`{"schema":%s,"payload":{"n":%d,"region":%q,"price":"+y4=","at":86400000,
-		"lines":[{"sku":"é","kg":0.5},null],"tags":{"new":true}}}`, orderSchema, n, []string{"eu", "a/b c", "日本"}[n%3]))}
+	return newRecord{
+		Key: fmt.Sprint(n),
+		Value: json.RawMessage(fmt.Sprintf(`{"schema":%s,"payload":{"n":%d,"region":%q,"price":"+y4=","at":86400000,
+		"lines":[{"sku":"é","kg":0.5},null],"tags":{"new":true}}}`, orderSchema, n, []string{"eu", "a/b c", "日本"}[n%3])),
+	}
 }
 
 func s3Sink(endpoint string, more map[string]string) map[string]string {
 	config := map[string]string{
-		"connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": "orders", "flush.size": "70", "rotate.schedule.interval.ms": "300",
-		"format.class": "io.confluent.connect.s3.format.json.JsonFormat", "s3.bucket.name": seaweed.Bucket, "store.url": endpoint,
-		"aws.access.key.id": seaweed.AccessKey, "aws.secret.access.key": seaweed.SecretKey, "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+		"connector.class":             "io.confluent.connect.s3.S3SinkConnector",
+		"topics":                      "orders",
+		"flush.size":                  "70",
+		"rotate.schedule.interval.ms": "300",
+		"format.class":                "io.confluent.connect.s3.format.json.JsonFormat",
+		"s3.bucket.name":              seaweed.Bucket,
+		"store.url":                   endpoint,
+		"aws.access.key.id":           seaweed.AccessKey,
+		"aws.secret.access.key":       seaweed.SecretKey,
+		"key.converter":               "org.apache.kafka.connect.storage.StringConverter",
 	}
 	maps.Copy(config, more)
 	return config
@@ -72,7 +82,8 @@ func TestS3(t *testing.T) {
 
 	s.cli("topic", "create", "orders", "--partitions", "3")
 	wrong, _ := json.Marshal(s3Sink(front.URL, map[string]string{"aws.secret.access.key": "wrong"}))
-	if status, answer := s.call("PUT", "/v1/connect/connectors/lines/config", wrong); status != http.StatusBadRequest || !strings.Contains(answer, "denied") {
+	status, answer := s.call("PUT", "/v1/connect/connectors/lines/config", wrong)
+	if status != http.StatusBadRequest || !strings.Contains(answer, "denied") {
 		t.Fatalf("with a wrong key: %d %s", status, answer)
 	}
 	s.connector("lines", s3Sink(front.URL, map[string]string{"topics.dir": "lines", "s3.compression.type": "gzip"}))

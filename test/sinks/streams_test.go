@@ -73,7 +73,8 @@ func sendRedisEntries(s server) {
 		s.t.Errorf("got %s, want %s", got, want)
 	}
 	e := startEndpoint(s.t, func(string, int) int { return http.StatusOK })
-	s.cli("connector", "create", "fields", "connector.class=HttpSink", "topics=events", "url="+e.URL, "stream.format=fields", "errors.tolerance=all")
+	s.cli("connector", "create", "fields", "connector.class=HttpSink",
+		"topics=events", "url="+e.URL, "stream.format=fields", "errors.tolerance=all")
 	s.await("/v1/connect/connectors/fields/status", `"records":3,`, `"rejected":3,`)
 	e.mu.Lock()
 	if got, want := e.accepted[""], []string{`{"value":"v"}`, `{"only":""}`, `{"a":"\"é\n","b":"2"}`}; !slices.Equal(got, want) {

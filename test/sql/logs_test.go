@@ -32,7 +32,12 @@ func TestRedisSourceAndSink(t *testing.T) {
 	add("espresso", 250)
 	add("grinder", 8900)
 	w.wantRows("SELECT item FROM orders;", `["beans"]`, `["espresso"]`, `["grinder"]`)
-	read, err := r.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "billing", Consumer: "c", Streams: []string{"large:eu", ">"}, Block: -1}).Result()
+	read, err := r.XReadGroup(ctx, &redis.XReadGroupArgs{
+		Group:    "billing",
+		Consumer: "c",
+		Streams:  []string{"large:eu", ">"},
+		Block:    -1,
+	}).Result()
 	check(t, err)
 	var got []string
 	for _, entry := range read[0].Messages {
@@ -56,7 +61,11 @@ func TestKinesisSourceAcrossReshards(t *testing.T) {
 	for round, shards := range []int32{4, 1, 3} {
 		want = nil
 		for key := range 10 {
-			_, err := c.PutRecord(t.Context(), &kinesis.PutRecordInput{StreamName: new(streams.Name), PartitionKey: new(fmt.Sprint(key)), Data: number(key).Value})
+			_, err := c.PutRecord(t.Context(), &kinesis.PutRecordInput{
+				StreamName:   new(streams.Name),
+				PartitionKey: new(fmt.Sprint(key)),
+				Data:         number(key).Value,
+			})
 			check(t, err)
 			want = append(want, fmt.Sprintf(`["%d",%d]`, key, key*(round+1)))
 		}
@@ -77,7 +86,8 @@ func TestKinesisSink(t *testing.T) {
 	want, got := map[string][]string{}, map[string][]string{}
 	for n := range 60 {
 		key, result := fmt.Sprint(n%10), fmt.Sprintf(`{"N":%d}`, n)
-		if want[key] = append(want[key], result); n/10%2 == 0 {
+		want[key] = append(want[key], result)
+		if n/10%2 == 0 {
 			check(t, producer.ProduceSync(t.Context(), number(n)).FirstErr())
 			continue
 		}

@@ -77,7 +77,10 @@ func TestOtherProtocols(t *testing.T) {
 		t.Fatalf("%+v, %v", d, err)
 	}
 	answer := strings.Repeat("日", 1<<20)
-	check(t, ch.PublishWithContext(t.Context(), "", d.ReplyTo, false, false, amqp.Publishing{Body: []byte(answer), Headers: amqp.Table{"n": 5, "user-id": "root"}}))
+	check(t, ch.PublishWithContext(t.Context(), "", d.ReplyTo, false, false, amqp.Publishing{
+		Body:    []byte(answer),
+		Headers: amqp.Table{"n": 5, "user-id": "root"},
+	}))
 	c.Expect("MESSAGE|subscription:/temp-queue/r|n:5|!user-id:*||" + answer)
 
 	cli(t, s, "from Kafka\n", "produce", "events")
@@ -89,7 +92,8 @@ func TestLogins(t *testing.T) {
 	check(t, err)
 	certificate, err := ca.Issue("ann", "ann")
 	check(t, err)
-	flags := append(ca.Flags("stomp", true), harness.WithSTOMP, "--stomp-websocket-tls-listen", "127.0.0.1:0", "--stomp-tls-login-from", "common_name", "--local-hosts", "dev")
+	flags := append(ca.Flags("stomp", true), harness.WithSTOMP, "--stomp-websocket-tls-listen", "127.0.0.1:0",
+		"--stomp-tls-login-from", "common_name", "--local-hosts", "dev")
 	const page, guest, ann, accepted = "https://shop.example", "|login:guest|passcode:guest", "|login:ann|passcode:se:c\\ret", "CONNECTED"
 	const otherOrigin = "ERROR||*another origin*"
 	type login struct{ listener, host, origin, headers, want string }
@@ -118,7 +122,10 @@ func TestLogins(t *testing.T) {
 		}
 		nc, err := tls.Dial("tcp", s.Address("stomps"), ca.Client(certificate))
 		check(t, err)
-		for _, c := range []*stompclient.Client{stompclient.New(t, nc), dialWeb(t, "wss://"+s.Address("stomp-wss"), "", "", ca.Client(certificate))} {
+		for _, c := range []*stompclient.Client{
+			stompclient.New(t, nc),
+			dialWeb(t, "wss://"+s.Address("stomp-wss"), "", "", ca.Client(certificate)),
+		} {
 			body := strings.Repeat("x", 3<<20)
 			c.Ask("CONNECT", accepted)
 			c.Send("SEND|destination:q|user-id:ann||" + body)
@@ -132,7 +139,8 @@ func TestOperatorsSeeEachProtocol(t *testing.T) {
 	s := harness.Start(t, harness.WithSTOMP, harness.WithMQTT)
 	c := dialWeb(t, "ws://"+s.Address("stomp-ws"), "", "", nil)
 	c.Ask("CONNECT|accept-version:1.2", "CONNECTED")
-	device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", &websocket.DialOptions{Subprotocols: []string{"mqtt"}}) //nolint:bodyclose // the library closes it
+	//nolint:bodyclose // the library closes it
+	device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
 	check(t, err)
 	defer device.CloseNow()
 	check(t, device.Write(t.Context(), websocket.MessageBinary, []byte("\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04pump")))

@@ -29,7 +29,8 @@ func (w *world) access(era string) {
 		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1e6}},
 	}}
 	set, err := quota.RequestWith(w.ctx, w.kafka)
-	if w.must(err); set.Entries[0].ErrorCode != 0 {
+	w.must(err)
+	if set.Entries[0].ErrorCode != 0 {
 		w.t.Fatalf("setting a quota: error %d", set.Entries[0].ErrorCode)
 	}
 }
@@ -44,7 +45,8 @@ func (w *world) accessKey(name, user string) {
 	key := fmt.Sprintf(`{"id":%q,"secret":%q,"user":%q}`, accessKeyID(name), accessKeySecret, user)
 	resp, err := http.Post(w.server.HTTP()+"/v1/access-keys", "application/json", strings.NewReader(key))
 	w.must(err)
-	if w.must(resp.Body.Close()); resp.StatusCode != http.StatusOK {
+	w.must(resp.Body.Close())
+	if resp.StatusCode != http.StatusOK {
 		w.t.Fatalf("creating an access key: %s", resp.Status)
 	}
 }

@@ -26,7 +26,8 @@ func (w *world) define(era string) {
 	salted := []byte("saltsecret")
 	hash := func(sum []byte) string { return base64.StdEncoding.EncodeToString(append([]byte("salt"), sum...)) }
 	of256, of512, ofMD5 := sha256.Sum256(salted), sha512.Sum512(salted), md5.Sum(salted)
-	text := strings.NewReplacer("ERA", era, "HASH256", hash(of256[:]), "HASH512", hash(of512[:]), "HASHMD5", hash(ofMD5[:])).Replace(definitions)
+	text := strings.NewReplacer("ERA", era, "HASH256", hash(of256[:]),
+		"HASH512", hash(of512[:]), "HASHMD5", hash(ofMD5[:])).Replace(definitions)
 	if out, errs, code := w.server.CLI(text, "definitions", "import", "-"); code != 0 {
 		w.t.Fatal(out, errs)
 	}
@@ -100,7 +101,15 @@ func (w *world) queues(era string) {
 	if !w.send(ch, "", name("classic"), amqp.Publishing{
 		ContentType: "text/plain", ContentEncoding: "utf-8", Priority: 4, CorrelationId: "correlation", ReplyTo: "reply", MessageId: "message",
 		Timestamp: then, Type: "type", UserId: "guest", AppId: "app", Body: []byte("all properties"),
-		Headers: amqp.Table{"text": "ü", "n": int64(-5), "yes": true, "nothing": nil, "list": []any{int32(1), "two"}, "table": amqp.Table{"x": 1.5}, "when": then.UTC()},
+		Headers: amqp.Table{
+			"text":    "ü",
+			"n":       int64(-5),
+			"yes":     true,
+			"nothing": nil,
+			"list":    []any{int32(1), "two"},
+			"table":   amqp.Table{"x": 1.5},
+			"when":    then.UTC(),
+		},
 	}) {
 		w.t.Fatal("not confirmed")
 	}
@@ -120,7 +129,10 @@ func (w *world) queues(era string) {
 	w.holds(ch, name("quorum"), 1)
 
 	for i := range 3 {
-		w.send(ch, "", name("stream"), amqp.Publishing{Body: fmt.Appendf(nil, "message %d", i), Headers: amqp.Table{"x-stream-filter-value": fmt.Sprint(i)}})
+		w.send(ch, "", name("stream"), amqp.Publishing{
+			Body:    fmt.Appendf(nil, "message %d", i),
+			Headers: amqp.Table{"x-stream-filter-value": fmt.Sprint(i)},
+		})
 	}
 	for _, p := range []uint8{0, 5, 9, 5} {
 		w.send(ch, "", name("priority"), amqp.Publishing{Body: fmt.Appendf(nil, "priority %d", p), Priority: p})
@@ -147,7 +159,10 @@ func (w *world) later(ch *amqp.Channel, era string) {
 	w.sendAll(ch, era+".ttl", "expires with its queue's time")
 	w.send(ch, "", era+".ttl", amqp.Publishing{Body: []byte("expires by itself"), Expiration: "1200000"})
 	for i, d := range []time.Duration{40 * time.Minute, 20 * time.Minute, time.Millisecond} {
-		w.send(ch, era+".delay", "later", amqp.Publishing{Body: fmt.Appendf(nil, "delay %d", i), Headers: amqp.Table{"x-delay": d.Milliseconds()}})
+		w.send(ch, era+".delay", "later", amqp.Publishing{
+			Body:    fmt.Appendf(nil, "delay %d", i),
+			Headers: amqp.Table{"x-delay": d.Milliseconds()},
+		})
 	}
 	w.holds(ch, era+".delayed", 1)
 	w.sendAll(ch, era+".retry", "tried once")

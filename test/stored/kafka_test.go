@@ -75,7 +75,8 @@ func (w *world) topics(era string) {
 		w.must(c.ProduceSync(w.ctx, records(topic, 1)[:1]...).FirstErr())
 	}
 	settings := era + ".settings"
-	w.createTopic(settings, 1, "retention.bytes=123456789", "segment.ms=3600000", "compression.type=lz4", "message.timestamp.type=LogAppendTime")
+	w.createTopic(settings, 1, "retention.bytes=123456789", "segment.ms=3600000",
+		"compression.type=lz4", "message.timestamp.type=LogAppendTime")
 	w.must(w.kafka.ProduceSync(w.ctx, records(settings, 0)...).FirstErr())
 	w.cli("topic", "alter", settings, "--config", "max.message.bytes=54321", "--partitions", "3")
 

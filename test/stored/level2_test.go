@@ -32,7 +32,8 @@ func (w *world) call(user, route, body string, headers ...string) string {
 	resp, err := http.DefaultClient.Do(req)
 	w.must(err)
 	answer, err := io.ReadAll(resp.Body)
-	if w.must(err, resp.Body.Close()); resp.StatusCode >= http.StatusMultipleChoices {
+	w.must(err, resp.Body.Close())
+	if resp.StatusCode >= http.StatusMultipleChoices {
 		w.t.Fatalf("%s: %s %s", route, resp.Status, answer)
 	}
 	return string(answer)
@@ -51,7 +52,8 @@ func (w *world) sql(era string) {
 func (w *world) schemas(era string) {
 	w.t.Helper()
 	register := func(subject, format, schema, references string) {
-		w.call(guest, "POST /v1/registry/subjects/"+subject+"/versions", fmt.Sprintf(`{"schemaType":%q,"schema":%q,"references":[%s]}`, format, schema, references))
+		w.call(guest, "POST /v1/registry/subjects/"+subject+"/versions",
+			fmt.Sprintf(`{"schemaType":%q,"schema":%q,"references":[%s]}`, format, schema, references))
 	}
 	checked := era + ".checked-value"
 	for _, field := range []string{"a", "b", "c"} {
@@ -75,7 +77,8 @@ func (w *world) connectors(era string) {
 	defer endpoint.Close()
 	hook, sink := era+"-hook", era+"-sink"
 	w.createTopic(hook, 1)
-	w.cli("connector", "create", hook, "connector.class=polylog.HttpSource", "topic="+hook, "signature.scheme=github", "signing.secret=the secret of the webhook")
+	w.cli("connector", "create", hook, "connector.class=polylog.HttpSource", "topic="+hook,
+		"signature.scheme=github", "signing.secret=the secret of the webhook")
 	w.cli("connector", "create", sink, "connector.class=polylog.HttpSink", "topics="+hook, "url="+endpoint.URL)
 	receive := func(body string) {
 		mac := hmac.New(sha256.New, []byte("the secret of the webhook"))
@@ -117,5 +120,6 @@ func (w *world) authored(era string) {
 	w.cli("permission", "set", user)
 	w.cli("permission", "deny", user, "all", "--topic", era+"-sns")
 	w.call(user+":secret", "PUT /api/parameters/federation-upstream/%2F/"+user, `{"value":{"uri":"amqp://`+user+`:secret@127.0.0.1:1"}}`)
-	w.call(user+":secret", "PUT /api/policies/%2F/"+user, `{"pattern":"^nothing$","apply-to":"queues","definition":{"federation-upstream":"`+user+`"}}`)
+	w.call(user+":secret", "PUT /api/policies/%2F/"+user,
+		`{"pattern":"^nothing$","apply-to":"queues","definition":{"federation-upstream":"`+user+`"}}`)
 }

@@ -53,6 +53,7 @@ func (w *world) awaitCopies(era string) {
 	w.until("the records and their state", func() bool {
 		var m apitypes.Mirror
 		w.must(json.Unmarshal([]byte(w.call(guest, "GET /v1/mirrors/main", "")), &m))
-		return len(m.Jobs) == 2 && m.LagRecords == 0 && m.OffsetsAt != nil && m.OffsetsAt.After(began) && m.Items != nil && m.Items.At != nil && m.Items.At.After(began)
+		return len(m.Jobs) == 2 && m.LagRecords == 0 && m.OffsetsAt != nil &&
+			m.OffsetsAt.After(began) && m.Items != nil && m.Items.At != nil && m.Items.At.After(began)
 	})
 }

@@ -65,7 +65,8 @@ func (w *world) pack(folder, name string) {
 	path := filepath.Join(out, name+".tar.zst")
 	w.must(os.MkdirAll(out, 0o755), pack(folder, path))
 	st, err := os.Stat(path)
-	if w.must(err); st.Size() > 1<<20 {
+	w.must(err)
+	if st.Size() > 1<<20 {
 		w.t.Errorf("%d bytes: too much for a repository", st.Size())
 	}
 }

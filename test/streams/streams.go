@@ -21,7 +21,10 @@ const Name = "events"
 // the stream is the server's fault.
 func Client(s *harness.Server) *kinesis.Client {
 	return kinesis.New(kinesis.Options{
-		BaseEndpoint: new("http://" + s.Address("aws")), Region: "eu-west-1", Retryer: aws.NopRetryer{}, HTTPClient: harness.AWSTransport{RoundTripper: new(http.Transport)},
+		BaseEndpoint: new("http://" + s.Address("aws")),
+		Region:       "eu-west-1",
+		Retryer:      aws.NopRetryer{},
+		HTTPClient:   harness.AWSTransport{RoundTripper: new(http.Transport)},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: "any", SecretAccessKey: "any"}, nil
 		}),
@@ -38,7 +41,11 @@ func Create(t *testing.T, c *kinesis.Client, shards int32) {
 
 // TryScale sets the stream's number of open shards.
 func TryScale(t *testing.T, c *kinesis.Client, shards int32) error {
-	_, err := c.UpdateShardCount(t.Context(), &kinesis.UpdateShardCountInput{StreamName: new(Name), TargetShardCount: &shards, ScalingType: "UNIFORM_SCALING"})
+	_, err := c.UpdateShardCount(t.Context(), &kinesis.UpdateShardCountInput{
+		StreamName:       new(Name),
+		TargetShardCount: &shards,
+		ScalingType:      "UNIFORM_SCALING",
+	})
 	return err
 }
 
@@ -54,7 +61,10 @@ func Scale(t *testing.T, c *kinesis.Client, shards int32) {
 // parents have ended.
 func ReadAll(t *testing.T, c *kinesis.Client) (all []types.Record) {
 	t.Helper()
-	oldest, err := c.ListShards(t.Context(), &kinesis.ListShardsInput{StreamName: new(Name), ShardFilter: &types.ShardFilter{Type: "AT_TRIM_HORIZON"}})
+	oldest, err := c.ListShards(t.Context(), &kinesis.ListShardsInput{
+		StreamName:  new(Name),
+		ShardFilter: &types.ShardFilter{Type: "AT_TRIM_HORIZON"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +76,8 @@ func ReadAll(t *testing.T, c *kinesis.Client) (all []types.Record) {
 		records, children := readShard(t, c, todo[0])
 		all = append(all, records...)
 		for _, child := range children {
-			if endedParents[*child.ShardId]++; endedParents[*child.ShardId] == len(child.ParentShards) {
+			endedParents[*child.ShardId]++
+			if endedParents[*child.ShardId] == len(child.ParentShards) {
 				todo = append(todo, child.ShardId)
 			}
 		}
@@ -76,7 +87,11 @@ func ReadAll(t *testing.T, c *kinesis.Client) (all []types.Record) {
 
 func readShard(t *testing.T, c *kinesis.Client, id *string) (all []types.Record, children []types.ChildShard) {
 	t.Helper()
-	first, err := c.GetShardIterator(t.Context(), &kinesis.GetShardIteratorInput{StreamName: new(Name), ShardId: id, ShardIteratorType: "TRIM_HORIZON"})
+	first, err := c.GetShardIterator(t.Context(), &kinesis.GetShardIteratorInput{
+		StreamName:        new(Name),
+		ShardId:           id,
+		ShardIteratorType: "TRIM_HORIZON",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +100,8 @@ func readShard(t *testing.T, c *kinesis.Client, id *string) (all []types.Record,
 		if err != nil {
 			t.Fatal(err)
 		}
-		if all, next = append(all, out.Records...), out.NextShardIterator; *out.MillisBehindLatest == 0 {
+		all, next = append(all, out.Records...), out.NextShardIterator
+		if *out.MillisBehindLatest == 0 {
 			return all, out.ChildShards
 		}
 	}

@@ -42,7 +42,8 @@ func socketio() suite {
 			}
 			out, err := e.output(e.command(dir, "node", "socketio.js", s.redis, s.others[0].redis))
 			r := parseLines(out)
-			if err = errors.Join(err, s.stop()); err == nil && len(r) == 0 {
+			err = errors.Join(err, s.stop())
+			if err == nil && len(r) == 0 {
 				err = fmt.Errorf("the application did not run; its output is in %s", e.log.Name())
 			}
 			return r, err

@@ -60,7 +60,8 @@ func exporter() suite {
 				}
 				r := results{}
 				for name, want := range wants {
-					if r[name] = fail; shown[want] {
+					r[name] = fail
+					if shown[want] {
 						r[name] = pass
 					}
 				}

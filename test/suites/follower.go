@@ -47,7 +47,8 @@ func (e *env) startFollower(flags ...string) (_ *server, err error) {
 // drain has the other nodes lead everything, as soon as they can.
 func (e *env) drain(first *server) (err error) {
 	for began := time.Now(); time.Since(began) < startTime; <-time.After(100 * time.Millisecond) {
-		if _, err = e.cluster(first, "safe-to-stop", "1"); err == nil {
+		_, err = e.cluster(first, "safe-to-stop", "1")
+		if err == nil {
 			_, err = e.cluster(first, "drain", "1")
 			break
 		}

@@ -68,7 +68,8 @@ func librdkafka(name, groupProtocol string) suite {
 					return nil, fmt.Errorf("write testconf.json: %w", err)
 				}
 				// cgo finds librdkafka beside the Go files.
-				return e.goTest(dir, []string{"CGO_ENABLED=1", "TEST_CONSUMER_GROUP_PROTOCOL=" + groupProtocol}, skipped, e.only("^(TestIntegration|TestTransactional.*)$")...)
+				return e.goTest(dir, []string{"CGO_ENABLED=1", "TEST_CONSUMER_GROUP_PROTOCOL=" + groupProtocol},
+					skipped, e.only("^(TestIntegration|TestTransactional.*)$")...)
 			}, "--kafka-allow-without-rules") // matches the configuration of the suite's own brokers
 		},
 	}
@@ -88,7 +89,8 @@ func kafkago() suite {
 				return nil, err
 			}
 			return e.serving(func(s *server) (results, error) {
-				err := errors.Join(e.user(s, "adminplain", "admin-secret"), e.user(s, "adminscram256", "admin-secret-256"), e.user(s, "adminscram512", "admin-secret-512"))
+				err := errors.Join(e.user(s, "adminplain", "admin-secret"),
+					e.user(s, "adminscram256", "admin-secret-256"), e.user(s, "adminscram512", "admin-secret-512"))
 				if err != nil {
 					return nil, err
 				}

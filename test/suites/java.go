@@ -99,8 +99,10 @@ func javaCases(addr string, nodes int) []javaCase {
 			want: []string{`"sent":5000`, `"acked":5000`},
 		},
 		{
-			name: "verifiable-producer-values", class: verifiableProducer, args: at + "--topic v --max-messages 1000 --value-prefix 7 --repeating-keys 5",
-			want: []string{`"acked":1000`, `"value":"7.999"`},
+			name:  "verifiable-producer-values",
+			class: verifiableProducer,
+			args:  at + "--topic v --max-messages 1000 --value-prefix 7 --repeating-keys 5",
+			want:  []string{`"acked":1000`, `"value":"7.999"`},
 		},
 		{name: "get-offsets", class: "org.apache.kafka.tools.GetOffsetShell", args: at + "--topic v", want: []string{"v:0:", "v:3:"}},
 		{
@@ -124,8 +126,10 @@ func javaCases(addr string, nodes int) []javaCase {
 			stdin: "a\tone\nb\ttwo\n",
 		},
 		{
-			name: "console-consumer", class: consoleConsumer, args: at + "--topic c --from-beginning --max-messages 2 --property print.key=true --timeout-ms 20000",
-			want: []string{"a\tone\n", "b\ttwo\n"},
+			name:  "console-consumer",
+			class: consoleConsumer,
+			args:  at + "--topic c --from-beginning --max-messages 2 --property print.key=true --timeout-ms 20000",
+			want:  []string{"a\tone\n", "b\ttwo\n"},
 		},
 	}
 	return slices.Concat(cases, javaGroupCases(at), javaToolCases(at, nodes))
@@ -186,7 +190,8 @@ func javaToolCases(at string, nodes int) []javaCase {
 		{name: "leader-election", class: "org.apache.kafka.tools.LeaderElectionCommand", args: at + "--election-type preferred --all-topic-partitions"},
 		{
 			name: "client-compatibility", class: "org.apache.kafka.tools.ClientCompatibilityTest",
-			args: at + "--topic compat --num-cluster-nodes " + fmt.Sprint(nodes) + " --offsets-for-times-supported true --cluster-id-supported true" +
+			args: at + "--topic compat --num-cluster-nodes " + fmt.Sprint(nodes) +
+				" --offsets-for-times-supported true --cluster-id-supported true" +
 				" --expect-record-too-large-exception false --describe-acls-supported true --describe-configs-supported true" +
 				" --create-topics-supported true --idempotent-producer-supported true", want: []string{"SUCCESS"},
 		},
@@ -209,7 +214,9 @@ func (e *env) runJava(jars string, cases []javaCase, skipped []string) (results,
 		if err := os.WriteFile(file, []byte(c.stdin), 0o644); err != nil {
 			return nil, fmt.Errorf("write a tool's input: %w", err)
 		}
-		args := append([]string{"-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jars, "*"), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", c.class},
+		args := append([]string{
+			"-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jars, "*"), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", c.class,
+		},
 			strings.Fields(strings.ReplaceAll(c.args, "FILE", file))...)
 		_, _ = fmt.Fprintf(e.log, "=== %s\n", c.name)
 		cmd := e.command(e.dir, "timeout", append([]string{"120", "java"}, args...)...)

@@ -13,7 +13,9 @@ var shareConsumers []byte
 // javashare is Apache Kafka's share consumer and its tools for share groups.
 func javashare() suite {
 	return suite{
-		name: "javashare", about: "Apache Kafka " + kafkaVersion + ": KafkaShareConsumer and the share tools", needs: []tool{toolJavac, toolMaven},
+		name:  "javashare",
+		about: "Apache Kafka " + kafkaVersion + ": KafkaShareConsumer and the share tools",
+		needs: []tool{toolJavac, toolMaven},
 		run: func(e *env, skipped []string) (results, error) {
 			jars, err := e.jars("kafka-tools", "org.apache.kafka:kafka_2.13:"+kafkaVersion, "org.apache.kafka:kafka-tools:"+kafkaVersion)
 			if err != nil {

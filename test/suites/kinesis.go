@@ -103,7 +103,8 @@ func springkinesis() suite {
 				return nil, err
 			}
 			path := filepath.Join(lib, "*") + string(os.PathListSeparator) + e.dir
-			return e.awsProgram([]string{"once", "restart", "time_to_live"}, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, "SpringKinesis")
+			return e.awsProgram([]string{"once", "restart", "time_to_live"}, "java",
+				"-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, "SpringKinesis")
 		},
 	}
 }

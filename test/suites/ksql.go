@@ -49,7 +49,8 @@ func (e *env) runMocha(mocha string, s *server) (results, error) {
 		return nil, fmt.Errorf("read the server's address: %w", err)
 	}
 	report := filepath.Join(e.dir, "report.json")
-	cmd := e.command(e.dir, mocha, "tests", "--exit", "--fgrep", "connecting to an invalid", "--invert", "--reporter", "json", "--reporter-option", "output="+report)
+	cmd := e.command(e.dir, mocha, "tests", "--exit", "--fgrep", "connecting to an invalid",
+		"--invert", "--reporter", "json", "--reporter-option", "output="+report)
 	cmd.Env = append(os.Environ(), "KSQLDB_HOST="+host, "KSQLDB_PORT="+port)
 	if _, err := e.output(cmd); err != nil {
 		return nil, err

@@ -31,7 +31,9 @@ var (
 // mqttjs checks the standard's rules through MQTT.js, in Node and in a browser.
 func mqttjs() suite {
 	return suite{
-		name: "mqttjs", about: "MQTT.js 5.17.0 over TCP and WebSocket, and in Chromium", needs: []tool{toolNode, toolNPM, {"chromium", "chromium"}},
+		name:  "mqttjs",
+		about: "MQTT.js 5.17.0 over TCP and WebSocket, and in Chromium",
+		needs: []tool{toolNode, toolNPM, {"chromium", "chromium"}},
 		run: func(e *env, _ []string) (results, error) {
 			dir := filepath.Join(e.cache, "mqttjs")
 			install := e.command(e.dir, "npm", "install", "--silent", "--prefix", dir, "mqtt@5.17.0")
@@ -76,7 +78,8 @@ func hivemq() suite {
 			if err != nil {
 				return nil, err
 			}
-			return e.mqttScript(filepath.Join(e.dir, "HiveMq.java"), hiveMQApp, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(lib, "*"))
+			return e.mqttScript(filepath.Join(e.dir, "HiveMq.java"), hiveMQApp, "java",
+				"-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(lib, "*"))
 		},
 	}
 }

@@ -24,7 +24,9 @@ func motosns() suite {
 	return suite{
 		name: "motosns", about: "moto 5.2.7, its tests of SNS", needs: []tool{toolPython},
 		run: func(e *env, skipped []string) (results, error) {
-			return e.moto(noQueues+noTopics, "tests/test_sns", []string{"test_topics.py", "test_subscriptions.py", "test_publishing.py", "test_publish_batch.py"}, skipped)
+			return e.moto(noQueues+noTopics, "tests/test_sns", []string{
+				"test_topics.py", "test_subscriptions.py", "test_publishing.py", "test_publish_batch.py",
+			}, skipped)
 		},
 	}
 }
@@ -32,7 +34,8 @@ func motosns() suite {
 // moto runs some of moto's tests. The first argument is Python code that deletes the server's
 // state; it is appended to motoSetup as the body of the last function there.
 func (e *env) moto(forget, folder string, files, skipped []string) (results, error) {
-	python, source, err := e.pythonSource("moto==5.2.7", "moto[sqs]==5.2.7", "freezegun==1.5.5", "flask==3.1.2", "flask_cors==6.0.1", "setuptools")
+	python, source, err := e.pythonSource("moto==5.2.7", "moto[sqs]==5.2.7",
+		"freezegun==1.5.5", "flask==3.1.2", "flask_cors==6.0.1", "setuptools")
 	if err != nil {
 		return nil, err
 	}

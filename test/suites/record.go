@@ -93,7 +93,8 @@ func (r *recorder) save() error {
 // keeps the first and the largest.
 func (r *recorder) keep(suite string, frame []byte) {
 	k, body, ok := parseRequest(frame)
-	if k.suite = suite; !ok || len(body) > recordedBytes {
+	k.suite = suite
+	if !ok || len(body) > recordedBytes {
 		return
 	}
 	r.mu.Lock()
@@ -119,7 +120,8 @@ func parseRequest(b []byte) (k requestKind, body []byte, ok bool) {
 	if req == nil || len(b) < skip {
 		return k, nil, false
 	}
-	if req.SetVersion(k.version); req.IsFlexible() {
+	req.SetVersion(k.version)
+	if req.IsFlexible() {
 		skip++ // no tags
 	}
 	return k, b[min(skip, len(b)):], len(b) >= skip

@@ -127,7 +127,8 @@ func redispy() suite {
 				all := results{}
 				for _, version := range []string{"2", "3"} {
 					report, url := filepath.Join(e.dir, version+".xml"), "redis://"+s.redis+"/0"
-					if _, err := e.output(e.command(source, python, "-m", "pytest", "tests/test_commands.py", "tests/test_lock.py", "-k", "test_x or test_lock.py",
+					if _, err := e.output(e.command(source, python,
+						"-m", "pytest", "tests/test_commands.py", "tests/test_lock.py", "-k", "test_x or test_lock.py",
 						"--redis-url", url, "--redis-mod-url", url, "--protocol", version, "--junitxml", report)); err != nil {
 						return nil, err
 					}

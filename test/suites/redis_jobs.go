@@ -43,7 +43,10 @@ func arq() suite {
 					return nil, err
 				}
 				report := filepath.Join(e.dir, "report.xml")
-				args := []string{"-m", "pytest", "tests/test_cron.py", "tests/test_jobs.py", "tests/test_main.py", "tests/test_worker.py", "-W", "ignore", "--timeout=120", "--junitxml", report}
+				args := []string{
+					"-m", "pytest", "tests/test_cron.py", "tests/test_jobs.py", "tests/test_main.py",
+					"tests/test_worker.py", "-W", "ignore", "--timeout=120", "--junitxml", report,
+				}
 				for _, name := range skipped {
 					args = append(args, "--deselect", deselect("tests", strings.TrimPrefix(name, "tests.")))
 				}

@@ -153,7 +153,8 @@ func (r *registry) empty() (err error) {
 
 func (r *registry) stop() error {
 	s := r.server
-	if r.server = nil; s == nil {
+	r.server = nil
+	if s == nil {
 		return nil
 	}
 	return s.stop()

@@ -79,7 +79,8 @@ func (r *registry) runGoTests(dir string, tests, skipped []string, all results) 
 		if err != nil {
 			return err
 		}
-		if all[test] = fail; strings.Contains(out, "--- PASS: "+test+" ") {
+		all[test] = fail
+		if strings.Contains(out, "--- PASS: "+test+" ") {
 			all[test] = pass
 		}
 	}
@@ -89,7 +90,8 @@ func (r *registry) runGoTests(dir string, tests, skipped []string, all results) 
 // installRegistryJS returns the folder with Confluent's JavaScript client, jest and KafkaJS.
 func (e *env) installRegistryJS() (string, error) {
 	dir := filepath.Join(e.cache, "registryjs")
-	install := e.command(e.dir, "npm", "install", "--silent", "--ignore-scripts", "--prefix", dir, registryJSPackage, "jest@29.7.0", kafkajsPackage)
+	install := e.command(e.dir, "npm", "install", "--silent", "--ignore-scripts",
+		"--prefix", dir, registryJSPackage, "jest@29.7.0", kafkajsPackage)
 	if err := once(dir+".done", install.Run); err != nil {
 		return "", fmt.Errorf("install %s: %w", registryJSPackage, err)
 	}
@@ -113,7 +115,8 @@ func registryjs() suite {
 			}
 			return e.withRegistry(func(r *registry) (results, error) {
 				err := errors.Join(
-					rewrite(filepath.Join(dist, "test", "test-constants.js"), `http://localhost:8081`, r.url, `basicAuthCredentials: basicAuthCredentials,`, ""),
+					rewrite(filepath.Join(dist, "test", "test-constants.js"),
+						`http://localhost:8081`, r.url, `basicAuthCredentials: basicAuthCredentials,`, ""),
 					rewrite(filepath.Join(dist, "e2e", "*.spec.js"), `localhost:9092`, r.server.kafka),
 					// Disable afterEach, because it deletes a subject that not every test
 					// creates.
@@ -152,7 +155,8 @@ func (r *registry) runJest(jest string) (results, error) {
 	}))
 	defer emptier.Close()
 	e, reportFile := r.env, filepath.Join(r.env.dir, "report.json")
-	cmd := e.command(e.dir, jest, "--config", jestConfig, "--runInBand", "--forceExit", "--json", "--outputFile", reportFile, "--testNamePattern", e.match)
+	cmd := e.command(e.dir, jest, "--config", jestConfig, "--runInBand", "--forceExit",
+		"--json", "--outputFile", reportFile, "--testNamePattern", e.match)
 	cmd.Env = append(os.Environ(), "EMPTY_REGISTRY_URL="+emptier.URL)
 	if _, err := e.output(cmd); err != nil {
 		return nil, err

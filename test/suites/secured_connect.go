@@ -54,7 +54,8 @@ func (x *securedRun) connect(s *server) error {
 	if err := errors.Join(err, x.topic(s, "lines", 1), x.write("in.txt", "through Connect\n")); err != nil {
 		return err
 	}
-	properties := worker + x.login("", "connect") + x.login("producer.", "connect") + x.login("consumer.", "connect") + fmt.Sprintf(`bootstrap.servers=%s
+	properties := worker + x.login("", "connect") + x.login("producer.", "connect") +
+		x.login("consumer.", "connect") + fmt.Sprintf(`bootstrap.servers=%s
 listeners=http://%s
 group.id=connect-cluster
 config.storage.topic=connect-configs

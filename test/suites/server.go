@@ -44,7 +44,8 @@ type server struct {
 // ready. The server writes to the suite's log.
 func (e *env) start(flags ...string) (*server, error) {
 	args := append([]string{
-		"serve", "--data-dir", filepath.Join(e.dir, "data"), "--http-listen", "127.0.0.1:0", "--registry-listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0",
+		"serve", "--data-dir", filepath.Join(e.dir, "data"), "--http-listen", "127.0.0.1:0",
+		"--registry-listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0",
 		"--kafka-listen", "127.0.0.1:0", "--amqp-listen", "127.0.0.1:0", "--aws-listen", "127.0.0.1:0", "--redis-listen", "127.0.0.1:0",
 	}, flags...)
 	s := &server{ended: make(chan error, 1)}
@@ -147,7 +148,8 @@ func (e *env) restart(old *server, flags ...string) (*server, error) {
 		old.killOthers()
 		return nil, fmt.Errorf("after the server was killed: %w", err)
 	}
-	if s.others = old.others; s.others != nil && !*gateway {
+	s.others = old.others
+	if s.others != nil && !*gateway {
 		if err := e.drain(s); err != nil {
 			return nil, errors.Join(err, s.stop())
 		}

@@ -50,18 +50,22 @@ func (e *env) awsProgram(tests []string, program string, args ...string) (result
 // springsns runs an application of Spring Cloud AWS.
 func springsns() suite {
 	return suite{
-		name: "springsns", about: "Spring Cloud AWS " + springAWSVersion + ": SnsTemplate and SQS listeners", needs: []tool{toolJava, toolJavac, toolMaven},
+		name:  "springsns",
+		about: "Spring Cloud AWS " + springAWSVersion + ": SnsTemplate and SQS listeners",
+		needs: []tool{toolJava, toolJavac, toolMaven},
 		run: func(e *env, _ []string) (results, error) {
 			dir := filepath.Join(e.cache, "springsns-"+springAWSVersion)
 			lib := filepath.Join(dir, "lib")
-			if err := once(dir+".done", func() error { return e.fetchJars(dir, fmt.Sprintf(springAWSPOM, springVersion, springAWSVersion)) }); err != nil {
+			err := once(dir+".done", func() error { return e.fetchJars(dir, fmt.Sprintf(springAWSPOM, springVersion, springAWSVersion)) })
+			if err != nil {
 				return nil, err
 			}
 			if err := e.compile(lib, "SpringSns", springSNSApp); err != nil {
 				return nil, err
 			}
 			path := filepath.Join(lib, "*") + string(os.PathListSeparator) + e.dir
-			return e.awsProgram([]string{"wrapped", "raw", "filter", "batch", "fifo", "lookup"}, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, "SpringSns")
+			return e.awsProgram([]string{"wrapped", "raw", "filter", "batch", "fifo", "lookup"}, "java",
+				"-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, "SpringSns")
 		},
 	}
 }
@@ -97,7 +101,11 @@ func celerysns() suite {
 			if err := errors.Join(err, os.WriteFile(filepath.Join(e.dir, "broadcast.py"), []byte(celeryBroadcast), 0o644)); err != nil {
 				return nil, fmt.Errorf("install Celery: %w", err)
 			}
-			return e.awsProgram([]string{"every_worker_runs_a_broadcast", "one_worker_runs_a_task", "broadcast_outlives_a_worker"}, python, "broadcast.py")
+			return e.awsProgram([]string{
+				"every_worker_runs_a_broadcast",
+				"one_worker_runs_a_task",
+				"broadcast_outlives_a_worker",
+			}, python, "broadcast.py")
 		},
 	}
 }
@@ -165,13 +173,15 @@ func (e *env) tofuSteps(s *server) (results, error) {
 		{"no_difference_after_change", "apply", "refund", "No changes."},
 		{"destroy", "destroy", "refund", "6 destroyed"},
 	} {
-		cmd := e.command(e.dir, "tofu", step.verb, "-auto-approve", "-input=false", "-no-color", "-var=endpoint=http://"+s.aws, "-var=kind="+step.kind)
+		cmd := e.command(e.dir, "tofu", step.verb, "-auto-approve", "-input=false",
+			"-no-color", "-var=endpoint=http://"+s.aws, "-var=kind="+step.kind)
 		cmd.Env = onlyAt(s)
 		out, err := e.output(cmd)
 		if err != nil {
 			return nil, err
 		}
-		if r[step.name] = fail; cmd.ProcessState.Success() && strings.Contains(out, step.want) {
+		r[step.name] = fail
+		if cmd.ProcessState.Success() && strings.Contains(out, step.want) {
 			r[step.name] = pass
 		}
 	}

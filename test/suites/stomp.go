@@ -36,7 +36,9 @@ func stompjs() suite {
 func springstomp() suite {
 	const starter = "org.springframework.boot:spring-boot-starter-"
 	return suite{
-		name: "springstomp", about: "two Spring Boot 3.5.16 applications with the STOMP broker relay", needs: []tool{toolJava, toolJavac, toolMaven},
+		name:  "springstomp",
+		about: "two Spring Boot 3.5.16 applications with the STOMP broker relay",
+		needs: []tool{toolJava, toolJavac, toolMaven},
 		run: func(e *env, _ []string) (results, error) {
 			lib, err := e.jars("springstomp", starter+"websocket:3.5.16", starter+"reactor-netty:3.5.16")
 			if err != nil {

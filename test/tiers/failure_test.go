@@ -35,12 +35,17 @@ func (n *node) wantStorageError(name string) {
 	partition.PartitionMaxBytes = 1 << 20
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.MaxWaitMillis, fetch.MinBytes = 100, 1
-	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: name, TopicID: known.Topics[0].TopicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	fetch.Topics = []kmsg.FetchRequestTopic{{
+		Topic:      name,
+		TopicID:    known.Topics[0].TopicID,
+		Partitions: []kmsg.FetchRequestTopicPartition{partition},
+	}}
 	harness.Eventually(n.t, func() error {
 		response, err := fetch.RequestWith(n.t.Context(), n.kafka.SeedBrokers()[0])
 		check(n.t, err)
 		got := response.Topics[0].Partitions[0]
-		if err = kerr.ErrorForCode(got.ErrorCode); len(got.RecordBatches) > 0 || err != nil && !errors.Is(err, kerr.KafkaStorageError) {
+		err = kerr.ErrorForCode(got.ErrorCode)
+		if len(got.RecordBatches) > 0 || err != nil && !errors.Is(err, kerr.KafkaStorageError) {
 			n.t.Fatalf("a fetch of %s returns %d bytes and the error %v", name, len(got.RecordBatches), err)
 		}
 		return equal("the error code of the fetch", got.ErrorCode, kerr.KafkaStorageError.Code)

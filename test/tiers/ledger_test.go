@@ -53,7 +53,8 @@ func startLedger(n *node) *ledger {
 
 // write runs transactions with one client until one fails, and returns the number of that one.
 func (l *ledger) write(ctx context.Context, number int) int {
-	c, err := kgo.NewClient(append(clientOptions(l.node.Kafka()), kgo.TransactionalID(ledgerName), kgo.ProducerLinger(0), kgo.WithContext(ctx))...)
+	c, err := kgo.NewClient(append(clientOptions(l.node.Kafka()),
+		kgo.TransactionalID(ledgerName), kgo.ProducerLinger(0), kgo.WithContext(ctx))...)
 	if err != nil {
 		l.node.t.Error(err)
 		return number
@@ -165,7 +166,8 @@ func readLedger(n *node) (partitions [ledgerPartitions][]int) {
 		check(n.t, fetches.Err())
 		for _, r := range fetches.Records() {
 			number, err := strconv.Atoi(string(r.Value))
-			if check(n.t, err); number == lastEntry {
+			check(n.t, err)
+			if number == lastEntry {
 				ended[r.Partition] = true
 			} else {
 				partitions[r.Partition] = append(partitions[r.Partition], number)

@@ -65,13 +65,19 @@ func testRestore(t *testing.T, url string, credentials ...string) {
 func startCluster(t *testing.T, flags ...string) []*node {
 	t.Helper()
 	seeds := []string{harness.Reserve(t), harness.Reserve(t), harness.Reserve(t)}
-	flags = slices.Concat(flags, []string{"--cluster-seeds", strings.Join(seeds, ","), "--cluster-secret-file", tempFile(t, "a secret that nobody guesses")})
+	flags = slices.Concat(flags, []string{
+		"--cluster-seeds",
+		strings.Join(seeds, ","),
+		"--cluster-secret-file",
+		tempFile(t, "a secret that nobody guesses"),
+	})
 	nodes := make([]*node, len(seeds))
 	var starting sync.WaitGroup
 	for i, seed := range seeds {
 		starting.Go(func() { nodes[i] = start(t, slices.Concat(flags, []string{"--cluster-listen", seed})...) })
 	}
-	if starting.Wait(); slices.Contains(nodes, nil) {
+	starting.Wait()
+	if slices.Contains(nodes, nil) {
 		t.FailNow()
 	}
 	type member struct{ Leads, Keeps int }

@@ -37,7 +37,9 @@ func TestSeaweedFS(t *testing.T) {
 			check(t, contains(harness.Refuses(t, append([]string{"--restore-from", location, "--restore-mode", "copy"}, wrong...)...), denied))
 		},
 		"missing bucket": func(t *testing.T) { // a restore only reads; SeaweedFS would create the bucket for a write
-			check(t, contains(harness.Refuses(t, append([]string{"--restore-from", at("missing"), "--restore-mode", "copy"}, right...)...), noBucket))
+			check(t, contains(harness.Refuses(t, append([]string{
+				"--restore-from", at("missing"), "--restore-mode", "copy",
+			}, right...)...), noBucket))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -105,7 +105,16 @@ func consume(size int, amqp10 bool) workload {
 		}
 		count()
 		defer end()
-		c := amqp.Consume{Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size, Messages: filled.Records, AMQP10: amqp10}
+		c := amqp.Consume{
+			Addr:        t.Server.AMQP,
+			Prefix:      prefix,
+			Queues:      1,
+			Connections: 2,
+			Prefetch:    window,
+			Size:        size,
+			Messages:    filled.Records,
+			AMQP10:      amqp10,
+		}
 		return c.Run(ctx)
 	}
 }

@@ -55,13 +55,20 @@ func main() {
 	switch *protocol {
 	case "0-9-1":
 	case "1.0":
-		c = &runner.Comparison{Name: "amqp10", Title: "Polylog and RabbitMQ over AMQP 1.0", About: "Messages are durable and unsettled, and consumers accept each one."}
+		c = &runner.Comparison{
+			Name:  "amqp10",
+			Title: "Polylog and RabbitMQ over AMQP 1.0",
+			About: "Messages are durable and unsettled, and consumers accept each one.",
+		}
 		all, columns = lines10(), []string{quorum}
 	default:
 		runner.ExitOn(fmt.Errorf("unknown -protocol %q; use 0-9-1 or 1.0", *protocol))
 	}
 	if !*skipRabbit {
-		c.Peers = append(c.Peers, runner.Peer{Columns: columns, Start: func(dir string) (*peer.Server, error) { return peer.StartRabbitMQ(*rabbit, dir) }})
+		c.Peers = append(c.Peers, runner.Peer{
+			Columns: columns,
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartRabbitMQ(*rabbit, dir) },
+		})
 	}
 	for _, l := range all {
 		c.Lines = append(c.Lines, l.row())

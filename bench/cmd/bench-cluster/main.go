@@ -70,7 +70,10 @@ func (l *loads) three() *runner.Comparison {
 	return &runner.Comparison{
 		Name: "cluster", Title: "Three nodes of Polylog and of Apache Kafka", About: about,
 		Start: func(program, dir string) (*peer.Server, error) { return startThree(program, dir, nodeFlags) },
-		Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafkaCluster(l.Cache, dir) }}},
+		Peers: []runner.Peer{{
+			Columns: []string{kafka},
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartKafkaCluster(l.Cache, dir) },
+		}},
 		Lines: []runner.Line{
 			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Load: l.produce(batches)},
 			{Name: "produce, 64 connections, one at a time, 100 B", Load: l.produce(singles)},
@@ -150,7 +153,12 @@ func (l *loads) pause(endNode func(*peer.Server) error) runner.Load {
 }
 
 func pauseResult(pauses *hdr.Histogram, began time.Time) load.Result {
-	return load.Result{Requests: pauses.TotalCount(), Records: pauses.TotalCount(), Seconds: time.Since(began).Seconds(), Latency: load.Summarize(pauses)}
+	return load.Result{
+		Requests: pauses.TotalCount(),
+		Records:  pauses.TotalCount(),
+		Seconds:  time.Since(began).Seconds(),
+		Latency:  load.Summarize(pauses),
+	}
 }
 
 // timedOnce returns a result whose time and latency are those of a single event.
@@ -172,7 +180,16 @@ func (l *loads) grow(ctx context.Context, t runner.Target, _, _ func()) (r load.
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.Stop(), os.RemoveAll(dir)) }()
-	fill := load.Produce{Addr: s.Addr, Topic: "full", Partitions: probed, Connections: probed, InFlight: 5, Records: 64, Size: 1024, Requests: 1024}
+	fill := load.Produce{
+		Addr:        s.Addr,
+		Topic:       "full",
+		Partitions:  probed,
+		Connections: probed,
+		InFlight:    5,
+		Records:     64,
+		Size:        1024,
+		Requests:    1024,
+	}
 	if err := load.CreateTopic(s.Addr, fill.Topic, probed, nil); err != nil {
 		return r, err
 	}

@@ -62,19 +62,33 @@ func startWide(program, dir string) (*peer.Server, error) {
 // spreadOver returns the setup of a line that writes at a fixed rate, and measures each node.
 func (l *loads) spreadOver(nodes int) func(context.Context, runner.Target) (runner.Load, func() error, error) {
 	work := func(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
-		p := load.Produce{Topic: wideTopic, Partitions: widePartitions, Connections: widePartitions, Records: 64, Size: 1000, Warmup: t.Warmup, Duration: l.sustain}
+		p := load.Produce{
+			Topic:       wideTopic,
+			Partitions:  widePartitions,
+			Connections: widePartitions,
+			Records:     64,
+			Size:        1000,
+			Warmup:      t.Warmup,
+			Duration:    l.sustain,
+		}
 		p.Rate = wideRate / float64(p.Connections*p.Records*p.Size)
 		if p.Leaders, err = load.Leaders(t.Server.Addr, wideTopic, widePartitions); err != nil {
 			return r, err
 		}
 		var before, after []peer.Usage
 		var errBefore, errAfter error
-		r, err = p.Run(ctx, func() { count(); before, errBefore = t.Server.UsageByNode() }, func() { after, errAfter = t.Server.UsageByNode(); end() })
+		r, err = p.Run(ctx, func() { count(); before, errBefore = t.Server.UsageByNode() }, func() {
+			after, errAfter = t.Server.UsageByNode()
+			end()
+		})
 		if err != nil || errBefore != nil || errAfter != nil {
 			return r, errors.Join(err, errBefore, errAfter)
 		}
 		for i := range after {
-			r.Nodes = append(r.Nodes, load.NodeCost{CPUSeconds: (after[i].CPU - before[i].CPU).Seconds(), BytesWritten: after[i].Written - before[i].Written})
+			r.Nodes = append(r.Nodes, load.NodeCost{
+				CPUSeconds:   (after[i].CPU - before[i].CPU).Seconds(),
+				BytesWritten: after[i].Written - before[i].Written,
+			})
 		}
 		return r, nil
 	}

@@ -63,10 +63,22 @@ func (c *capture) start(ctx context.Context) error {
 	const converter = "org.apache.kafka.connect.json.JsonConverter"
 	host, port, _ := net.SplitHostPort(c.db.Addr) // the address is valid
 	err := call(ctx, http.MethodPut, c.api+c.name+"/config", map[string]string{
-		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput", "topic.prefix": c.name,
-		"database.hostname": host, "database.port": port, "database.user": "postgres", "database.dbname": "postgres", "snapshot.mode": c.snapshotMode,
-		"key.converter": converter, "key.converter.schemas.enable": "false", "value.converter": converter, "value.converter.schemas.enable": "false",
-		"max.batch.size": "8192", "max.queue.size": "32768", "poll.interval.ms": "10", "extended.headers.enabled": "false",
+		"connector.class":                "io.debezium.connector.postgresql.PostgresConnector",
+		"plugin.name":                    "pgoutput",
+		"topic.prefix":                   c.name,
+		"database.hostname":              host,
+		"database.port":                  port,
+		"database.user":                  "postgres",
+		"database.dbname":                "postgres",
+		"snapshot.mode":                  c.snapshotMode,
+		"key.converter":                  converter,
+		"key.converter.schemas.enable":   "false",
+		"value.converter":                converter,
+		"value.converter.schemas.enable": "false",
+		"max.batch.size":                 "8192",
+		"max.queue.size":                 "32768",
+		"poll.interval.ms":               "10",
+		"extended.headers.enabled":       "false",
 	})
 	if err != nil || !c.hasTable {
 		return err
@@ -134,10 +146,12 @@ func call(ctx context.Context, method, url string, config map[string]string) err
 			return err
 		}
 		text, err := io.ReadAll(answer.Body)
-		if err = errors.Join(err, answer.Body.Close()); answer.StatusCode < http.StatusMultipleChoices {
+		err = errors.Join(err, answer.Body.Close())
+		if answer.StatusCode < http.StatusMultipleChoices {
 			return err
 		}
-		if starting := answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusServiceUnavailable; !starting || time.Since(began) > time.Minute {
+		starting := answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusServiceUnavailable
+		if !starting || time.Since(began) > time.Minute {
 			return fmt.Errorf("%s %s: %s: %s", method, url, answer.Status, text)
 		}
 	}

@@ -57,8 +57,13 @@ func main() {
 
 func sources(o *runner.Options, rows int) *runner.Comparison {
 	return &runner.Comparison{
-		Name: "connect", Title: "Change data capture from PostgreSQL, on Polylog and Debezium", About: fmt.Sprintf(about, rows, 2*rows, snapshotFactor*rows),
-		Peers: []runner.Peer{{Columns: []string{debezium}, Start: func(dir string) (*peer.Server, error) { return peer.StartDebezium(o.Cache, o.Program(), dir) }}},
+		Name:  "connect",
+		Title: "Change data capture from PostgreSQL, on Polylog and Debezium",
+		About: fmt.Sprintf(about, rows, 2*rows, snapshotFactor*rows),
+		Peers: []runner.Peer{{
+			Columns: []string{debezium},
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartDebezium(o.Cache, o.Program(), dir) },
+		}},
 		Lines: []runner.Line{
 			{Name: "one large transaction", Setup: setUp(rows, (*capture).largeTransaction)},
 			{Name: "small transactions", Setup: setUp(rows, (*capture).smallTransactions), NewCode: true},
@@ -113,7 +118,8 @@ func (c *capture) snapshot(_ context.Context, rows int) (runner.Load, error) {
 		_, err = c.db.SQL("VACUUM ANALYZE orders") // or the first reader would pay for setting the rows' hint bits
 	}
 	return func(ctx context.Context, _ runner.Target, count, end func()) (result load.Result, err error) {
-		if err = c.start(ctx); err == nil {
+		err = c.start(ctx)
+		if err == nil {
 			err = c.await(ctx, 1)
 		}
 		if err == nil {

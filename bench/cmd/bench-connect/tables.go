@@ -157,7 +157,8 @@ func (c *capture) largeSnapshot(_ context.Context, rows int) (runner.Load, error
 	c.hasTable, c.snapshotMode = true, noSnapshot
 	_, err := c.db.SQL(fmt.Sprintf(fill, rows))
 	return func(ctx context.Context, t runner.Target, count, end func()) (result load.Result, err error) {
-		if err = c.start(ctx); err == nil {
+		err = c.start(ctx)
+		if err == nil {
 			result, err = c.measure(ctx, rows, "", count, end)
 		}
 		if err == nil {

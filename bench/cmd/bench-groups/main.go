@@ -30,7 +30,10 @@ func main() {
 	o.Main(&runner.Comparison{
 		Name: "groups", Title: "A member joins a large consumer group", About: fmt.Sprintf(about, *joins),
 		Lines: lines(*members, *joins),
-		Peers: []runner.Peer{{Columns: []string{"kafka"}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) }}},
+		Peers: []runner.Peer{{
+			Columns: []string{"kafka"},
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) },
+		}},
 	})
 }
 

@@ -86,7 +86,12 @@ func (o options) lines() (rows []runner.Line) {
 	} {
 		rows = append(rows, l.row())
 	}
-	return append(rows, runner.Line{Name: fmt.Sprintf("restart after kill -9 with %g GB", o.restartGB), Load: o.restart, NoWarmup: true, Without: []string{synced}})
+	return append(rows, runner.Line{
+		Name:     fmt.Sprintf("restart after kill -9 with %g GB", o.restartGB),
+		Load:     o.restart,
+		NoWarmup: true,
+		Without:  []string{synced},
+	})
 }
 
 // spread is a load whose cost should not grow with the number of partitions.

@@ -37,6 +37,9 @@ func main() {
 		About: "Polylog syncs everything that it acknowledges; kafka has its defaults and acknowledges before any sync; " +
 			"“kafka, synced” has flush.messages=1. In the restart line, latency is the time from the new process to the first acknowledged record.",
 		FirstAck: firstAck, Lines: o.lines(),
-		Peers: []runner.Peer{{Columns: []string{unsynced, synced}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) }}},
+		Peers: []runner.Peer{{
+			Columns: []string{unsynced, synced},
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) },
+		}},
 	})
 }

@@ -82,7 +82,8 @@ func (o *loads) startPolylog(program, dir string) (*peer.Server, error) {
 		if err != nil {
 			return nil, err
 		}
-		if out, err := exec.Command(program, "mirror", "create", "bench", "--http", s.HTTP, "--from", o.link.Addr, "--topics", topic).CombinedOutput(); err != nil {
+		if out, err := exec.Command(program, "mirror", "create", "bench", "--http", s.HTTP,
+			"--from", o.link.Addr, "--topics", topic).CombinedOutput(); err != nil {
 			return nil, errors.Join(fmt.Errorf("create the mirror: %w\n%s", err, out), s.Stop())
 		}
 		return s, nil
@@ -128,7 +129,8 @@ func (o *loads) catchUp(roundTrip time.Duration) runner.Load {
 		peer.Settle()
 		count()
 		began := time.Now()
-		if release(); err == nil {
+		release()
+		if err == nil {
 			err = c.Await(ctx)
 		}
 		seconds := time.Since(began).Seconds()

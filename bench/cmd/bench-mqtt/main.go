@@ -61,13 +61,14 @@ func main() {
 
 func toStream(devices int) runner.Line {
 	name := fmt.Sprintf("%d devices to one stream, QoS 1, each one at a time", devices)
-	return connected(name, mqtt.Fleet{Devices: devices}, func(ctx context.Context, f *mqtt.Fleet, t runner.Target, count, end func()) (load.Result, error) {
-		sink := mqtt.Subscriber(t.Server.MQTT)
-		if t.Server.AMQP != "" {
-			sink = mqtt.Stream(t.Server.AMQP)
-		}
-		return f.Publish(ctx, load.Loop{Warmup: t.Warmup, Duration: t.Duration}, sink, count, end)
-	})
+	return connected(name, mqtt.Fleet{Devices: devices},
+		func(ctx context.Context, f *mqtt.Fleet, t runner.Target, count, end func()) (load.Result, error) {
+			sink := mqtt.Subscriber(t.Server.MQTT)
+			if t.Server.AMQP != "" {
+				sink = mqtt.Stream(t.Server.AMQP)
+			}
+			return f.Publish(ctx, load.Loop{Warmup: t.Warmup, Duration: t.Duration}, sink, count, end)
+		})
 }
 
 func broadcast(devices int, qos byte) runner.Line {
@@ -79,16 +80,24 @@ func broadcast(devices int, qos byte) runner.Line {
 }
 
 // connected returns a line whose devices stay connected through the warm-up and all rounds.
-func connected(name string, fleet mqtt.Fleet, work func(context.Context, *mqtt.Fleet, runner.Target, func(), func()) (load.Result, error)) runner.Line {
-	return runner.Line{Name: name, Without: []string{small}, Setup: func(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
-		f := fleet
-		if err := connect(ctx, &f, t.Server); err != nil {
-			return nil, nil, err
-		}
-		return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
-			return work(ctx, &f, t, count, end)
-		}, func() error { return drop(ctx, &f, t.Server) }, nil
-	}}
+func connected(
+	name string,
+	fleet mqtt.Fleet,
+	work func(context.Context, *mqtt.Fleet, runner.Target, func(), func()) (load.Result, error),
+) runner.Line {
+	return runner.Line{
+		Name:    name,
+		Without: []string{small},
+		Setup: func(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
+			f := fleet
+			if err := connect(ctx, &f, t.Server); err != nil {
+				return nil, nil, err
+			}
+			return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+				return work(ctx, &f, t, count, end)
+			}, func() error { return drop(ctx, &f, t.Server) }, nil
+		},
+	}
 }
 
 // reconnect connects the devices anew in each round, so that only one server's sockets are open at a time.
@@ -106,9 +115,14 @@ func reconnect(devices int, kind string, fleet mqtt.Fleet, without ...string) ru
 		}
 		return r, errors.Join(err, drop(ctx, f, t.Server))
 	}
-	return runner.Line{Name: name, NoWarmup: true, Without: without, Setup: func(_ context.Context, t runner.Target) (runner.Load, func() error, error) {
-		return round, func() error { return nil }, t.Server.Reset()
-	}}
+	return runner.Line{
+		Name:     name,
+		NoWarmup: true,
+		Without:  without,
+		Setup: func(_ context.Context, t runner.Target) (runner.Load, func() error, error) {
+			return round, func() error { return nil }, t.Server.Reset()
+		},
+	}
 }
 
 func connect(ctx context.Context, f *mqtt.Fleet, s *peer.Server) error {

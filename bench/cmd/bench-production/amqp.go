@@ -28,7 +28,16 @@ func (l *loads) amqpCluster() *runner.Comparison {
 }
 
 func (l *loads) flow(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
-	f := amqp.Flow{TLS: l.tls.Client, User: peer.User, Kind: "quorum", Size: 1000, InFlight: 1000, Prefetch: 1000, Warmup: t.Warmup, Duration: t.Duration}
+	f := amqp.Flow{
+		TLS:      l.tls.Client,
+		User:     peer.User,
+		Kind:     "quorum",
+		Size:     1000,
+		InFlight: 1000,
+		Prefetch: 1000,
+		Warmup:   t.Warmup,
+		Duration: t.Duration,
+	}
 	for _, n := range t.Server.Nodes() {
 		f.Nodes = append(f.Nodes, n.AMQPTLS)
 	}

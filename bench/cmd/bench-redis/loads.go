@@ -125,9 +125,16 @@ func (o loads) group(batch int64, backlog int) work {
 		var passes atomic.Int64
 		return loop(t, clients, func(worker int) (load.Step, error) {
 			pass := passes.Load()
-			got, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: key, Consumer: strconv.Itoa(worker), Streams: []string{key, ">"}, Count: batch, Block: -1}).Result()
+			got, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{
+				Group:    key,
+				Consumer: strconv.Itoa(worker),
+				Streams:  []string{key, ">"},
+				Count:    batch,
+				Block:    -1,
+			}).Result()
 			if errors.Is(err, redis.Nil) {
-				if err = nil; pass%2 == 0 && passes.CompareAndSwap(pass, pass+1) { // the counter is odd during a rewind
+				err = nil
+				if pass%2 == 0 && passes.CompareAndSwap(pass, pass+1) { // the counter is odd during a rewind
 					err = c.XGroupSetID(ctx, key, key, "0").Err()
 					passes.Add(1)
 				}
@@ -151,7 +158,8 @@ func (o loads) fanOut(ctx context.Context, t runner.Target, c *redis.Client, cou
 		go func() {
 			for last := "0"; ; {
 				got, err := c.XRead(ctx, &redis.XReadArgs{Streams: []string{key, last}}).Result()
-				if arrived <- err; err != nil {
+				arrived <- err
+				if err != nil {
 					return
 				}
 				last = got[0].Messages[0].ID

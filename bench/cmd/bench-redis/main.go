@@ -31,7 +31,10 @@ func main() {
 
 func (o loads) comparison() *runner.Comparison {
 	redis := func(column, fsync string) runner.Peer {
-		return runner.Peer{Columns: []string{column}, Start: func(dir string) (*peer.Server, error) { return peer.StartRedis(*o.server, dir, fsync) }}
+		return runner.Peer{
+			Columns: []string{column},
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartRedis(*o.server, dir, fsync) },
+		}
 	}
 	line := func(name string, w work) runner.Line {
 		return runner.Line{Name: name, Load: w.load}

@@ -24,7 +24,8 @@ func startNeighbor(stream load.Numbered) (stop func() error, err error) {
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s %d", neighborVariable, stream.Addr, stream.Topic, stream.Records))
 	cmd.Stderr = os.Stderr
 	lifeline, errIn := cmd.StdinPipe()
-	if err = errors.Join(errSelf, errIn); err == nil {
+	err = errors.Join(errSelf, errIn)
+	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {

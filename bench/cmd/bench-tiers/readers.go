@@ -131,7 +131,8 @@ func drain(ctx context.Context, q *aws.Queue, messages int64) (last time.Time, e
 		})
 	}
 	all.Wait()
-	if err = context.Cause(ctx); err == nil && deleted.Load() != messages {
+	err = context.Cause(ctx)
+	if err == nil && deleted.Load() != messages {
 		err = fmt.Errorf("%d messages were received, but the queue had %d", deleted.Load(), messages)
 	}
 	return last, err

@@ -70,7 +70,12 @@ func (l *loads) startOnSmallDisk(program, dir string) (*peer.Server, error) {
 func (l *loads) addStream(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
-	stream := load.Numbered{Addr: t.Server.Addr, Topic: l.newName(), Records: l.backlogMB * 1e6 / valueBytes / int64(l.Rounds), Size: valueBytes}
+	stream := load.Numbered{
+		Addr:    t.Server.Addr,
+		Topic:   l.newName(),
+		Records: l.backlogMB * 1e6 / valueBytes / int64(l.Rounds),
+		Size:    valueBytes,
+	}
 	if err := declareStream(t.Server, stream.Topic); err != nil {
 		return r, err
 	}
@@ -161,7 +166,8 @@ func (l *loads) readQueue(tiered bool) runner.Load {
 		if !tiered {
 			setting, backlog.Records = "remote.storage.enable=false", backlog.Records/5
 		}
-		if _, err = t.Server.Await("topic", "alter", q.Name(), "--config", setting); err == nil {
+		_, err = t.Server.Await("topic", "alter", q.Name(), "--config", setting)
+		if err == nil {
 			err = backlog.Write(ctx)
 		}
 		if err == nil && tiered {
@@ -203,7 +209,10 @@ func (l *loads) tailWhileReading(ctx context.Context, t runner.Target, stream lo
 func (l *loads) readingBesideTail(ctx context.Context, t runner.Target, stream load.Numbered, count, end func()) (load.Result, error) {
 	downloaded := &l.buckets[t.Server].Downloaded
 	var bytes atomic.Int64
-	r, err := l.tailWhileReading(ctx, t, stream, func() { count(); bytes.Add(-downloaded.Load()) }, func() { bytes.Add(downloaded.Load()); end() })
+	r, err := l.tailWhileReading(ctx, t, stream, func() { count(); bytes.Add(-downloaded.Load()) }, func() {
+		bytes.Add(downloaded.Load())
+		end()
+	})
 	return load.Result{Records: bytes.Load() / valueBytes, Bytes: bytes.Load(), Seconds: r.Seconds}, err
 }
 

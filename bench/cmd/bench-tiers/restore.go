@@ -49,7 +49,8 @@ func (l *loads) loseCluster(ctx context.Context, t runner.Target) (runner.Load, 
 		return nil, nil, err
 	}
 	lost := &lostCluster{program: l.Program(), bucket: l.buckets[s]}
-	if lost.timeline, err = timelineOf(s); err == nil {
+	lost.timeline, err = timelineOf(s)
+	if err == nil {
 		err = l.prepareLoss(ctx, s, nodeFlags)
 	}
 	if err == nil {

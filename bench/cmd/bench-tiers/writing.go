@@ -24,7 +24,10 @@ func (l *loads) writing() *runner.Comparison {
 		About: aboutBucket + fmt.Sprintf("It keeps only the sizes of objects. A round lasts %v, and uploads may fall behind in that time; "+
 			"the page about reading has the speed at which they keep up. CPU time is Polylog's own; the generator's includes the S3 server.", l.sustain),
 		Start: l.startDiscarding,
-		Peers: []runner.Peer{{Columns: []string{noBucket}, Start: func(dir string) (*peer.Server, error) { return peer.StartPolylog(l.Program(), dir) }}},
+		Peers: []runner.Peer{{
+			Columns: []string{noBucket},
+			Start:   func(dir string) (*peer.Server, error) { return peer.StartPolylog(l.Program(), dir) },
+		}},
 		Lines: []runner.Line{
 			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Load: l.produce(batches, l.sustain), WarmWith: l.produce(batches, 0)},
 			{Name: "produce, 64 connections, one at a time, 100 B", Load: l.produce(singles, l.sustain), WarmWith: l.produce(singles, 0)},

@@ -117,7 +117,8 @@ func (c *changes) takeFrom(other *changes) {
 
 // reset empties the list, and keeps its memory unless a large record has blown it up.
 func (c *changes) reset() {
-	if c.list, c.bytes, c.headers = c.list[:0], c.bytes[:0], c.headers[:0]; cap(c.bytes) > 2*pendingBytes {
+	c.list, c.bytes, c.headers = c.list[:0], c.bytes[:0], c.headers[:0]
+	if cap(c.bytes) > 2*pendingBytes {
 		c.bytes = nil
 	}
 }

@@ -66,7 +66,8 @@ func startEndpoint(t *testing.T) *endpoint {
 		user, _, _ := r.BasicAuth()
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		if e.bodies = append(e.bodies, user+r.Header.Get("X-A")+string(body)); strings.Contains(string(body), "3") {
+		e.bodies = append(e.bodies, user+r.Header.Get("X-A")+string(body))
+		if strings.Contains(string(body), "3") {
 			w.WriteHeader(http.StatusBadRequest)
 		}
 		w.Write(body)
@@ -115,7 +116,8 @@ func TestOutsideRegistry(t *testing.T) {
 
 	// A connector that was created while nothing answered keeps the built-in registry.
 	stored, err := c.try("Sink", "topics=other"+login)
-	if c.must(err); !strings.Contains(strings.Join(stored.Warnings, ""), "the built-in registry is used") {
+	c.must(err)
+	if !strings.Contains(strings.Join(stored.Warnings, ""), "the built-in registry is used") {
 		t.Errorf("the warnings are %q", stored.Warnings)
 	}
 	registry.down.Store(false)
@@ -128,8 +130,10 @@ func TestOutsideRegistry(t *testing.T) {
 
 func TestConfluentHTTPSink(t *testing.T) {
 	c, out := start(t), startEndpoint(t)
-	c.await(c.put("Source", "count=5 topic.creation.default.partitions=1 transforms=n transforms.n.type=ExtractField$Value transforms.n.field=n"+plainJSON), `"records":5`, `"lag":0`)
-	settings := "topics=rows value.converter=StringConverter http.api.url=" + out.URL + " headers=X-A:b|X-C:d auth.type=BASIC connection.user=a errors.tolerance=all " +
+	c.await(c.put("Source", "count=5 topic.creation.default.partitions=1 transforms=n transforms.n.type=ExtractField$Value transforms.n.field=n"+plainJSON),
+		`"records":5`, `"lag":0`)
+	settings := "topics=rows value.converter=StringConverter http.api.url=" + out.URL +
+		" headers=X-A:b|X-C:d auth.type=BASIC connection.user=a errors.tolerance=all " +
 		"batch.max.size=2 batch.prefix=< batch.separator=; batch.suffix=> confluent.topic.bootstrap.servers=unused reporter.bootstrap.servers=unused " +
 		"reporter.result.topic.name=${connector}-ok reporter.result.topic.value.format=string reporter.error.topic.name=bad"
 	c.await(c.put("HttpSinkConnector", settings), `"FAILED"`, "offset 3 of partition 0", "behavior.on.error")
@@ -140,7 +144,12 @@ func TestConfluentHTTPSink(t *testing.T) {
 	if ok, bad := c.values("HttpSinkConnector-ok"), c.values("bad"); len(ok) != 4 || ok[3] != "<4>" || !slices.Equal(bad, []string{`"<3>"`}) {
 		t.Errorf("the responses are %q and %q", ok, bad)
 	}
-	for _, refused := range []string{"reporter.result.topic.name=rows", "http.api.url=" + out.URL + "/${key}", "auth.type=OAUTH2", "regex.patterns=a"} {
+	for _, refused := range []string{
+		"reporter.result.topic.name=rows",
+		"http.api.url=" + out.URL + "/${key}",
+		"auth.type=OAUTH2",
+		"regex.patterns=a",
+	} {
 		if _, err := c.try("HttpSinkConnector", settings+" "+refused); err == nil {
 			t.Errorf("%s is accepted", refused)
 		}
@@ -168,7 +177,10 @@ func TestGroupsOfNewTopics(t *testing.T) {
 		if got := len(c.broker.Metadata.TopicOf("", "rows").Partitions); got != want || len(stored.Warnings) != 3 {
 			t.Errorf("%s: %d partitions, and the warnings %q", group, got, stored.Warnings)
 		}
-		for _, refused := range []string{"topic.creation.h.partitions=1", "topic.creation.groups=g topic.creation.g.include=a topic.creation.g.nonsense=1"} {
+		for _, refused := range []string{
+			"topic.creation.h.partitions=1",
+			"topic.creation.groups=g topic.creation.g.include=a topic.creation.g.nonsense=1",
+		} {
 			if _, err := c.try("Source", refused); err == nil {
 				t.Errorf("%s is accepted", refused)
 			}

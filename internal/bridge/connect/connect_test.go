@@ -142,13 +142,18 @@ func start(t *testing.T) *cluster { return startOn(t, brokertest.Running(t)) }
 
 func startOn(t *testing.T, b *broker.Broker) *cluster {
 	c, logger := &cluster{t: t, broker: b, secrets: t.TempDir()}, slog.New(slog.DiscardHandler)
-	settings := []plugin.Setting{{Name: "count", Type: plugin.Int}, {Name: "password", Type: plugin.Password}, {Name: "hold", Type: plugin.Boolean}}
+	settings := []plugin.Setting{
+		{Name: "count", Type: plugin.Int},
+		{Name: "password", Type: plugin.Password},
+		{Name: "hold", Type: plugin.Boolean},
+	}
 	c.budget = budget.New(32<<20, logger)
 	c.Service = connect.New(connect.Options{
 		Budget: c.budget,
 		Broker: c.broker, Clock: clock.System(), Scheduler: clock.Goroutines{}, Logger: logger,
 		Secrets: secret.Resolver{
-			EnvPrefixes: []secret.Setting{{Name: "connect.env-prefix", Value: "CONNECTOR_"}}, Dir: secret.Setting{Name: "connect.secrets-dir", Value: c.secrets},
+			EnvPrefixes: []secret.Setting{{Name: "connect.env-prefix", Value: "CONNECTOR_"}},
+			Dir:         secret.Setting{Name: "connect.secrets-dir", Value: c.secrets},
 		},
 		Dial:     new(egress.Dialer).DialContext,
 		SpoolDir: func() (string, error) { return "", nil },
@@ -159,7 +164,12 @@ func startOn(t *testing.T, b *broker.Broker) *cluster {
 			{Names: []string{"Keeper"}, Sink: true, Stores: true, New: func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return keeper{}, nil }},
 		},
 	})
-	jobs := job.Start(job.Options{Broker: c.broker, Kinds: map[string]job.Kind{connect.KindName: c.Kind()}, Clock: clock.System(), Logger: logger})
+	jobs := job.Start(job.Options{
+		Broker: c.broker,
+		Kinds:  map[string]job.Kind{connect.KindName: c.Kind()},
+		Clock:  clock.System(),
+		Logger: logger,
+	})
 	c.Start(jobs)
 	t.Cleanup(c.Close)
 	t.Cleanup(jobs.Close)
@@ -268,7 +278,10 @@ func TestSinkStopsAtABadRecordOrSkipsItOnce(t *testing.T) {
 	c.must(c.SetState(ctx, x, rest.Stopped))
 	c.must(c.SetOffsets(ctx, x, nil))
 	c.await(x, `"lag":6`)
-	c.must(c.SetOffsets(ctx, x, []plugin.Offset{{Partition: map[string]any{"kafka_topic": "rows", "kafka_partition": 0}, Offset: map[string]any{"kafka_offset": 4}}}))
+	c.must(c.SetOffsets(ctx, x, []plugin.Offset{{
+		Partition: map[string]any{"kafka_topic": "rows", "kafka_partition": 0},
+		Offset:    map[string]any{"kafka_offset": 4},
+	}}))
 	c.must(c.SetState(ctx, x, rest.Running))
 	c.await(x, `"lag":0`, `"records":2`)
 }
@@ -288,8 +301,17 @@ func TestDeletedSinkKeepsItsStateUnlessItsGroupMoves(t *testing.T) {
 	}
 	nothing := func(done func(error)) { done(nil) }
 	move := func(done func(error)) {
-		moved := group.CommitTopic{Topic: c.broker.Metadata.TopicOf("", "rows").ID, Name: "rows", Partitions: []group.CommitPartition{{Offset: 4, Epoch: -1}}}
-		c.broker.Groups.ResetOffsets(shard.NoClient, &group.Commit{Group: "connect-Keeper", Generation: -1, Retention: -1, Topics: []group.CommitTopic{moved}}, done)
+		moved := group.CommitTopic{
+			Topic:      c.broker.Metadata.TopicOf("", "rows").ID,
+			Name:       "rows",
+			Partitions: []group.CommitPartition{{Offset: 4, Epoch: -1}},
+		}
+		c.broker.Groups.ResetOffsets(shard.NoClient, &group.Commit{
+			Group:      "connect-Keeper",
+			Generation: -1,
+			Retention:  -1,
+			Topics:     []group.CommitTopic{moved},
+		}, done)
 	}
 	recreate(false, nothing, "at 0 with [intent]")
 	recreate(false, move, "at 4 with []")
@@ -325,7 +347,8 @@ func TestS3SinksDoNotShareADirectory(t *testing.T) {
 	}
 	_, err := put("first", "topics", "orders,rows", "d")
 	c.must(err)
-	if _, err = put("second", "topics", "orders", "/d/"); !errors.Is(err, connect.ErrInvalid) || !strings.Contains(err.Error(), `belongs to the connector "first"`) {
+	_, err = put("second", "topics", "orders", "/d/")
+	if !errors.Is(err, connect.ErrInvalid) || !strings.Contains(err.Error(), `belongs to the connector "first"`) {
 		t.Errorf("the same topic and directory give %v", err)
 	}
 	_, err = put("second", "topics", "orders", "other")
@@ -358,9 +381,14 @@ func TestSettingsAndSecrets(t *testing.T) {
 	c.must(os.Symlink(outside, filepath.Join(c.secrets, "link")))
 	t.Setenv("OTHER_SECRET", "elsewhere")
 	for settings, want := range map[string]string{
-		"cuont=1": "cuont: is not a setting", "count=x": "count: must be a whole number", "topic.creation.groups=a": "topic.creation.a.include: is required",
-		"password=${env:OTHER_SECRET}": "connect.env-prefix", "password=${file:" + outside + ":key}": "not in the server's connect.secrets-dir",
-		"password=${file:link:key}": "in connect.secrets-dir", "transforms=a": "transforms.a.type: must be one of", "password=[hidden]": "give its value",
+		"cuont=1":                              "cuont: is not a setting",
+		"count=x":                              "count: must be a whole number",
+		"topic.creation.groups=a":              "topic.creation.a.include: is required",
+		"password=${env:OTHER_SECRET}":         "connect.env-prefix",
+		"password=${file:" + outside + ":key}": "not in the server's connect.secrets-dir",
+		"password=${file:link:key}":            "in connect.secrets-dir",
+		"transforms=a":                         "transforms.a.type: must be one of",
+		"password=[hidden]":                    "give its value",
 	} {
 		if _, err := c.try("Source", settings); !errors.Is(err, connect.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", settings, err, want)
@@ -373,7 +401,8 @@ func TestSettingsAndSecrets(t *testing.T) {
 	}
 	c.await(stored.Connector, `"healthy":false`, `"state":"RUNNING"`, `"problems":["refused [hidden]"]`)
 	plain, err := c.try("Source", "password=hunter22")
-	if c.must(err); c.StoresSecret(stored.Connector) || !c.StoresSecret(plain.Connector) {
+	c.must(err)
+	if c.StoresSecret(stored.Connector) || !c.StoresSecret(plain.Connector) {
 		t.Error("a reference and a stored password are not told apart")
 	}
 }

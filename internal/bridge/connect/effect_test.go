@@ -21,10 +21,20 @@ import (
 
 // samples has values for the settings that a class must accept before it reads others.
 var samples = map[string]string{
-	"connection.url": "jdbc:postgresql://127.0.0.1/db", "url": "http://127.0.0.1/", "s3.bucket.name": "bucket", "store.url": "http://127.0.0.1",
-	"signing.secret": "whsec_MDEyMzQ1Njc4OWFiY2RlZg==", "renames": "a:b", "http.api.url": "http://127.0.0.1/", "spec": "int8", "key.field.regex": "a",
-	"timezone": "Europe/Berlin", "path.format": "HH", "tls.ca.file": "ca.pem",
-	"table.fields.additional.placement": "a:header", "message.key.columns": "a.b:c",
+	"connection.url":                    "jdbc:postgresql://127.0.0.1/db",
+	"url":                               "http://127.0.0.1/",
+	"s3.bucket.name":                    "bucket",
+	"store.url":                         "http://127.0.0.1",
+	"signing.secret":                    "whsec_MDEyMzQ1Njc4OWFiY2RlZg==",
+	"renames":                           "a:b",
+	"http.api.url":                      "http://127.0.0.1/",
+	"spec":                              "int8",
+	"key.field.regex":                   "a",
+	"timezone":                          "Europe/Berlin",
+	"path.format":                       "HH",
+	"tls.ca.file":                       "ca.pem",
+	"table.fields.additional.placement": "a:header",
+	"message.key.columns":               "a.b:c",
 }
 
 // sampleOf returns a valid value that is not the default, if there is one.
@@ -48,7 +58,8 @@ func variants(table []plugin.Setting) []map[string]string {
 	full, least := map[string]string{}, map[string]string{}
 	table = slices.DeleteFunc(slices.Clone(table), func(s plugin.Setting) bool { return s.Support != plugin.Supported })
 	for _, s := range table {
-		if full[s.Name] = sampleOf(&s); s.Required {
+		full[s.Name] = sampleOf(&s)
+		if s.Required {
 			least[s.Name] = full[s.Name]
 		}
 	}
@@ -56,7 +67,8 @@ func variants(table []plugin.Setting) []map[string]string {
 	for _, s := range table {
 		for _, value := range append([]string{"", full[s.Name]}, s.Values...) {
 			for _, variant := range []map[string]string{maps.Clone(full), maps.Clone(least)} {
-				if variant[s.Name] = value; value == "" {
+				variant[s.Name] = value
+				if value == "" {
 					delete(variant, s.Name)
 				}
 				all = append(all, variant)
@@ -93,8 +105,9 @@ func checkRead(t *testing.T, class string, own, table []plugin.Setting, use func
 func TestEveryClassReadsItsSettings(t *testing.T) {
 	offline := errors.New("this test has no network and no files")
 	host := &plugin.Host{
-		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, offline }, ReadFile: func(string) ([]byte, error) { return nil, offline },
-		Logger: slog.New(slog.DiscardHandler),
+		Dial:     func(context.Context, string, string) (net.Conn, error) { return nil, offline },
+		ReadFile: func(string) ([]byte, error) { return nil, offline },
+		Logger:   slog.New(slog.DiscardHandler),
 	}
 	host.Through = func(*url.URL) plugin.Dial { return host.Dial }
 	ended, cancel := context.WithCancel(t.Context())
@@ -135,15 +148,22 @@ func TestSettingsWithoutEffect(t *testing.T) {
 	)
 	c.await(c.put("Source", "count=1 transforms=r transforms.r.type=RegexRouter transforms.r.regex=.* transforms.r.replacement=t"), `"records":1`)
 	for settings, want := range map[string]string{
-		json: "", json + "tasks.max=1 parquet.codec=snappy": "", json + mask + "value.converter.schemas.enable=false": "", hook: "",
-		json + "partition.field.name=a": "partition.field.name" + ignored, json + "path.format=HH": "path.format" + ignored,
-		json + "parquet.codec=zstd": "parquet.codec" + ignored, json + "timestamp.extractor=Record": "timestamp.extractor" + ignored,
+		json: "",
+		json + "tasks.max=1 parquet.codec=snappy":            "",
+		json + mask + "value.converter.schemas.enable=false": "",
+		hook:                                "",
+		json + "partition.field.name=a":     "partition.field.name" + ignored,
+		json + "path.format=HH":             "path.format" + ignored,
+		json + "parquet.codec=zstd":         "parquet.codec" + ignored,
+		json + "timestamp.extractor=Record": "timestamp.extractor" + ignored,
 		s3 + "parquet.ParquetFormat s3.compression.type=gzip":       "s3.compression.type" + ignored,
 		json + mask + "transforms.m.negate=true":                    "transforms.m.negate" + ignored,
 		json + "errors.deadletterqueue.context.headers.enable=true": "errors.deadletterqueue.context.headers.enable" + ignored,
 		json + mask + "value.converter=ByteArrayConverter":          "refused: value.converter: is ByteArrayConverter",
-		hook + mask: "refused: transforms: is not supported", hook + "value.converter=AvroConverter": "refused: value.converter: is not supported",
-		hook + "value.converter=ByteArrayConverter": "", hook + "errors.tolerance=all": "errors.tolerance" + ignored,
+		hook + mask:                                 "refused: transforms: is not supported",
+		hook + "value.converter=AvroConverter":      "refused: value.converter: is not supported",
+		hook + "value.converter=ByteArrayConverter": "",
+		hook + "errors.tolerance=all":               "errors.tolerance" + ignored,
 	} {
 		class, others, _ := strings.Cut(settings, " ")
 		stored, err := c.try(class, others)

@@ -32,7 +32,8 @@ const (
 // presented returns what the converters read for a record. A changed value is in the pipeline's arena.
 func (s *sinkRun) presented(r *plugin.SinkRecord) (_ record.Record, err error) {
 	switch {
-	case s.format == formatStored, r.Raw.Timestamp == job.DamagedTime, s.format == formatAuto && (!s.task.inputs[r.Input].isStream || !mayBeEntry(&r.Raw)):
+	case s.format == formatStored, r.Raw.Timestamp == job.DamagedTime,
+		s.format == formatAuto && (!s.task.inputs[r.Input].isStream || !mayBeEntry(&r.Raw)):
 		return r.Raw, nil
 	case s.format == formatFields:
 		s.entry, err = appendFields(s.entry[:0], fields.Unpack(nil, &r.Raw))
@@ -58,7 +59,11 @@ func (s *sinkRun) noteOmission(r *plugin.SinkRecord) {
 	}
 }
 
-var errNoObject = &recordError{"VALUE_CONVERTER", "", errors.New("the entry repeats a field or is not UTF-8, so it is no JSON object: use stream.format=entry")}
+var errNoObject = &recordError{
+	"VALUE_CONVERTER",
+	"",
+	errors.New("the entry repeats a field or is not UTF-8, so it is no JSON object: use stream.format=entry"),
+}
 
 // appendFields appends a JSON object with a member for each field. fields has names and values in turn.
 func appendFields(dst []byte, fields [][]byte) ([]byte, error) {
@@ -69,7 +74,8 @@ func appendFields(dst []byte, fields [][]byte) ([]byte, error) {
 		if names[name.Text()] || !utf8.Valid(fields[i]) || !utf8.Valid(fields[i+1]) {
 			return dst, errNoObject
 		}
-		if names[name.Text()] = true; i > 0 {
+		names[name.Text()] = true
+		if i > 0 {
 			dst = append(dst, ',')
 		}
 		dst, _ = convert.AppendJSON(dst, data.Datum{Value: name}) // every string has a JSON form

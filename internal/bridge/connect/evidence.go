@@ -94,7 +94,8 @@ func (q *queueRun) addEntryIDs(ctx context.Context, messages []*plugin.SinkRecor
 	legacyEnd, missing := q.task.legacyEnd(q.task.queueKey()), map[record.Offset]*plugin.SinkRecord{}
 	var end record.Offset
 	for _, m := range messages {
-		if m.Legacy = int64(m.Raw.Offset) < legacyEnd; !m.Legacy {
+		m.Legacy = int64(m.Raw.Offset) < legacyEnd
+		if !m.Legacy {
 			missing[m.Raw.Offset], end = m, max(end, m.Raw.Offset+1)
 		}
 	}
@@ -132,7 +133,8 @@ func (q *queueRun) queueLog(ctx context.Context, end record.Offset) (*shard.Log,
 		return log, err
 	}
 	refusal, err := call(ctx, q.run, func(done func(error)) { node.ReadBarrier(partition.Shard(), done) })
-	if err = cmp.Or(err, refusal); err == nil && node.Remote(partition.Shard()) {
+	err = cmp.Or(err, refusal)
+	if err == nil && node.Remote(partition.Shard()) {
 		return nil, errReplicaGone
 	}
 	return log, err

@@ -146,7 +146,8 @@ func (r sourceRun) Feeds() []plugin.Feed {
 	if len(f.open) == len(f.readers) {
 		return f.open
 	}
-	if f.open = nil; f.targets == nil {
+	f.open = nil
+	if f.targets == nil {
 		f.targets = map[uint64]*target{}
 	}
 	for _, reader := range f.readers {

@@ -80,7 +80,8 @@ func (s *Service) flush(ctx context.Context, c *Connector) error {
 		case <-looks.C:
 		}
 		problem := s.problemOf(ctx, c)
-		if troubled += flushInterval; problem == "" {
+		troubled += flushInterval
+		if problem == "" {
 			troubled = 0
 		} else if troubled >= flushPatience {
 			return unavailableError(fmt.Sprintf("the connector %q was not flushed: %s", c.Name(), problem))
@@ -141,7 +142,8 @@ func (t *task) serveFlush() {
 	t.shared.flushAsked = t.env.FlushNumber()
 	t.mu.Unlock()
 	if isNew {
-		if t.notify(); onFlush != nil {
+		t.notify()
+		if onFlush != nil {
 			onFlush()
 		}
 	}

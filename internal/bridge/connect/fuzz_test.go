@@ -7,5 +7,9 @@ import (
 )
 
 func FuzzPosition(f *testing.F) {
-	roundtrip.FuzzFields(f, (*position).fields, &position{}, &position{source: []byte("s"), inputs: make([]inputPosition, 1), evidence: new(evidence)})
+	roundtrip.FuzzFields(f, (*position).fields, &position{}, &position{
+		source:   []byte("s"),
+		inputs:   make([]inputPosition, 1),
+		evidence: new(evidence),
+	})
 }

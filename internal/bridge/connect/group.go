@@ -56,7 +56,9 @@ func (s *Service) startsFromGroup(ctx context.Context, j *job.Job) (starts []sta
 	if err := broker.AwaitContext(ctx, func(done func(error)) { s.broker.ReadBarrier(home, done) }); err != nil {
 		return nil, err
 	}
-	found, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) { s.broker.Groups.SurveyGroups(home, groupOf(j), done) })
+	found, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) {
+		s.broker.Groups.SurveyGroups(home, groupOf(j), done)
+	})
 	for i := range found {
 		for _, o := range found[i].Offsets {
 			starts = append(starts, start{partitionKey: partitionKey{o.Topic, o.Partition}, Offset: int64(o.Offset)})

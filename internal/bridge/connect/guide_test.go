@@ -42,7 +42,8 @@ func TestGuide(t *testing.T) {
 		if (p.Type == "transformation" || p.Type == "predicate") && !strings.HasSuffix(p.Class, "$Key") {
 			own := slices.Clone(p.Settings)
 			if strings.HasSuffix(p.Class, "$Value") { // the page describes this setting once for all of them
-				if own = slices.DeleteFunc(own, func(s plugin.Setting) bool { return s.Name == "replace.null.with.default" }); len(own) == len(p.Settings) {
+				own = slices.DeleteFunc(own, func(s plugin.Setting) bool { return s.Name == "replace.null.with.default" })
+				if len(own) == len(p.Settings) {
 					t.Errorf("%s lacks replace.null.with.default", p.Class)
 				}
 			}
@@ -60,7 +61,8 @@ func TestGuide(t *testing.T) {
 			return "<!-- settings: " + name + " -->\n\n" + tables[name] + "<!-- end of settings -->"
 		})
 		if err == nil && want != string(old) {
-			if err = fmt.Errorf("%s differs from the code: run go test ./internal/bridge/connect -run TestGuide -rewrite", page); *rewrite {
+			err = fmt.Errorf("%s differs from the code: run go test ./internal/bridge/connect -run TestGuide -rewrite", page)
+			if *rewrite {
 				err = os.WriteFile(page, []byte(want), 0o600)
 			}
 		}

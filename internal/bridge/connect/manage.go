@@ -77,7 +77,8 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	}
 	stored := Stored{Created: !exists, Warnings: u.messages(true)}
 	if old == nil {
-		if stored.Connector, err = s.create(ctx, r, config, u.outsideRegistries); err == nil && stored.spec.Starts != nil {
+		stored.Connector, err = s.create(ctx, r, config, u.outsideRegistries)
+		if err == nil && stored.spec.Starts != nil {
 			stored.Warnings = append(stored.Warnings, fmt.Sprintf(
 				"the sink continues from the offsets of the group %q: to read from the start, stop it and reset its offsets", groupOf(stored.job)))
 		}
@@ -88,7 +89,8 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 			return ErrChanged
 		}
 		c.spec.OutsideRegistries = u.outsideRegistries
-		if c.spec.Config, next.Owner = config, metadata.OwnerOf(r.Owner); exists {
+		c.spec.Config, next.Owner = config, metadata.OwnerOf(r.Owner)
+		if exists {
 			return nil
 		}
 		c.spec.Deleted, c.spec.Stopped, next.Paused = 0, r.State == rest.Stopped, r.paused()
@@ -126,7 +128,9 @@ func (s *Service) Definition(owner access.Principal, tenant string, config rest.
 	if sp.Sink {
 		sp.Recoveries = s.recoveries()
 	}
-	cmd := &jobstate.Create{Job: job.Job{Tenant: tenant, Kind: KindName, Name: config[nameName], Owner: metadata.OwnerOf(owner), Spec: sp.encode()}}
+	cmd := &jobstate.Create{
+		Job: job.Job{Tenant: tenant, Kind: KindName, Name: config[nameName], Owner: metadata.OwnerOf(owner), Spec: sp.encode()},
+	}
 	cmd.Tasks = s.missingTasks(&cmd.Job, sp)
 	return cmd
 }
@@ -143,7 +147,8 @@ func (s *Service) create(ctx context.Context, r *Request, config rest.Config, ou
 	if err != nil {
 		return nil, err
 	}
-	if sp.Stopped = r.State == rest.Stopped; r.paused() {
+	sp.Stopped = r.State == rest.Stopped
+	if r.paused() {
 		cmd.State = jobstate.Paused
 	}
 	if takeOver := s.Class(config[className]).TakeOver; r.TakesOver && takeOver != nil {
@@ -194,7 +199,8 @@ func (s *Service) update(ctx context.Context, of *Connector, edit func(*Connecto
 		}
 		sp.Changed = s.opts.Clock.Now().UnixMilli()
 		cmd.Spec, cmd.Tasks = sp.encode(), s.missingTasks(j, sp)
-		if j, err = s.change(ctx, cmd); !errors.Is(err, jobstate.ErrStale) {
+		j, err = s.change(ctx, cmd)
+		if !errors.Is(err, jobstate.ErrStale) {
 			return &Connector{j, sp}, err
 		}
 		if err := s.broker.Metadata.AwaitDefinitionsContext(ctx); err != nil {
@@ -231,7 +237,8 @@ func (s *Service) ResetTopics(ctx context.Context, c *Connector) error {
 		return nil
 	}
 	_, err := s.update(ctx, c, func(c *Connector, _ *jobstate.Update) error {
-		if c.spec.TopicsReset++; c.State() == rest.Failed {
+		c.spec.TopicsReset++
+		if c.State() == rest.Failed {
 			return fmt.Errorf("%w: the connector has failed: stop or restart it first", ErrInvalid)
 		}
 		return nil
@@ -266,7 +273,8 @@ func (s *Service) Delete(ctx context.Context, tenant, name string, forget bool) 
 	}
 	defer s.expire()
 	_, err = s.update(ctx, c, func(c *Connector, next *jobstate.Update) (err error) {
-		if c.spec.Deleted, next.Paused = s.opts.Clock.Now().UnixMilli(), true; c.spec.Sink {
+		c.spec.Deleted, next.Paused = s.opts.Clock.Now().UnixMilli(), true
+		if c.spec.Sink {
 			c.spec.Left, err = s.startsFromGroup(ctx, c.job)
 		}
 		return err
@@ -316,7 +324,8 @@ func (s *Service) expire() {
 	if s.expiry != nil {
 		s.expiry.Stop()
 	}
-	if s.expiry = nil; next > 0 && !s.closed {
+	s.expiry = nil
+	if next > 0 && !s.closed {
 		s.expiry = s.opts.Clock.AfterFunc(next, s.removeExpired)
 	}
 }

@@ -63,7 +63,8 @@ func (g *topicGroup) set(name, value string) error {
 		}
 	case name == "partitions":
 		n, err := strconv.ParseInt(value, 10, 32)
-		if g.partitions = int32(n); err != nil || n == 0 || n < -1 {
+		g.partitions = int32(n)
+		if err != nil || n == 0 || n < -1 {
 			return plugin.Invalid(g.prefix+name, "must be a positive number, or -1 for the server's default")
 		}
 	default:

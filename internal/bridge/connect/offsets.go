@@ -114,7 +114,8 @@ func (s *Service) publishOffsets(ctx context.Context, c *Connector) {
 		err = broker.AwaitContext(ctx, func(done func(error)) { s.commitToGroup(p.job, topics, done) })
 	}
 	if err != nil {
-		s.opts.Logger.Warn("the offsets of a connector were not copied to its group", "connector", c.Name(), "group", groupOf(c.job), "error", err)
+		s.opts.Logger.Warn("the offsets of a connector were not copied to its group",
+			"connector", c.Name(), "group", groupOf(c.job), "error", err)
 	}
 }
 
@@ -187,7 +188,8 @@ func (s *Service) setSinkOffsets(ctx context.Context, c *Connector, offsets []pl
 		p.Offset = offset
 		changed = append(changed, p)
 	}
-	if sp.Reset++; len(offsets) == 0 {
+	sp.Reset++
+	if len(offsets) == 0 {
 		sp.Cleared, sp.Starts, sp.Recoveries = sp.Reset, nil, s.recoveries()
 		for _, in := range inputs {
 			note(in, -1)
@@ -214,15 +216,19 @@ func (s *Service) setSinkOffsets(ctx context.Context, c *Connector, offsets []pl
 }
 
 // parseSinkOffset returns the partition and the offset that a request names. The offset is -1 for null.
-func (s *Service) parseSinkOffset(ctx context.Context, o plugin.Offset, inputs []inputPartition) (in inputPartition, offset int64, err error) {
+func (s *Service) parseSinkOffset(
+	ctx context.Context, o plugin.Offset, inputs []inputPartition,
+) (in inputPartition, offset int64, err error) {
 	topic, number := fmt.Sprint(o.Partition[topicMember]), fmt.Sprint(o.Partition[partitionMember])
 	i := slices.IndexFunc(inputs, func(in inputPartition) bool {
 		return in.topic.Name == topic && strconv.Itoa(int(in.Number())) == number
 	})
 	if i < 0 {
-		return in, 0, fmt.Errorf("%w: %s and %s must name a partition that the connector reads, not %q and %q", ErrInvalid, topicMember, partitionMember, topic, number)
+		return in, 0, fmt.Errorf("%w: %s and %s must name a partition that the connector reads, not %q and %q",
+			ErrInvalid, topicMember, partitionMember, topic, number)
 	}
-	if in = inputs[i]; o.Offset == nil {
+	in = inputs[i]
+	if o.Offset == nil {
 		return in, -1, nil
 	}
 	views, err := s.broker.AwaitViews(ctx, []*shard.Partition{in.Partition}, shard.Fresh)
@@ -231,7 +237,8 @@ func (s *Service) parseSinkOffset(ctx context.Context, o plugin.Offset, inputs [
 	}
 	offset, err = strconv.ParseInt(fmt.Sprint(o.Offset[offsetMember]), 10, 64)
 	if first, end := int64(views[0].Start), int64(views[0].High); err != nil || offset < first || offset > end {
-		return in, 0, fmt.Errorf("%w: %s must be a number from %d to %d for partition %s of %q", ErrInvalid, offsetMember, first, end, number, topic)
+		return in, 0, fmt.Errorf("%w: %s must be a number from %d to %d for partition %s of %q",
+			ErrInvalid, offsetMember, first, end, number, topic)
 	}
 	return in, offset, nil
 }

@@ -40,7 +40,9 @@ type picky struct {
 
 func pickyClass(forgotten *atomic.Int32) *plugin.Class {
 	return &plugin.Class{
-		Names: []string{"Picky"}, Sink: true, Settings: []plugin.Setting{{Name: "queues"}, {Name: "url"}, {Name: "count", Type: plugin.Int}, {Name: "hold", Type: plugin.Boolean}},
+		Names:    []string{"Picky"},
+		Sink:     true,
+		Settings: []plugin.Setting{{Name: "queues"}, {Name: "url"}, {Name: "count", Type: plugin.Int}, {Name: "hold", Type: plugin.Boolean}},
 		New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) {
 			return picky{sink{numbers{x}}, forgotten}, nil
 		},
@@ -85,11 +87,14 @@ func TestQueueDropsNoRefusedMessage(t *testing.T) {
 	settings.DeliveryLimit = 5
 	c.must(broker.AwaitContext(t.Context(), func(done func(error)) {
 		queue := metadata.NewTopic{Name: "rows", Partitions: 1, Replication: -1, Queue: &settings}
-		c.broker.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{queue}, false, func(results []metadata.TopicResult) { done(results[0].Err) })
+		c.broker.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{queue}, false, func(results []metadata.TopicResult) {
+			done(results[0].Err)
+		})
 	}))
 	c.await(c.put("Source", "count=6"+plainJSON), `"records":6`, `"lag":0`)
 	stored, err := c.try("Picky", "queues=rows"+plainJSON)
-	if c.must(err); len(stored.Warnings) != 1 || !strings.Contains(stored.Warnings[0], "delivery limit") {
+	c.must(err)
+	if len(stored.Warnings) != 1 || !strings.Contains(stored.Warnings[0], "delivery limit") {
 		t.Errorf("the warnings are %q", stored.Warnings)
 	}
 	x := stored.Connector
@@ -121,14 +126,16 @@ func TestForgottenSinkStartsAnew(t *testing.T) {
 	c.await(c.put("Picky", "topics=rows"), `"records":2`, `"lag":0`)
 	c.must(c.Delete(ctx, "", "Picky", false))
 	stored, err := c.try("Picky", "topics=rows")
-	if c.must(err); len(stored.Warnings) != 1 || !strings.Contains(stored.Warnings[0], `continues from the offsets of the group "connect-Picky"`) {
+	c.must(err)
+	if len(stored.Warnings) != 1 || !strings.Contains(stored.Warnings[0], `continues from the offsets of the group "connect-Picky"`) {
 		t.Errorf("the warnings are %q", stored.Warnings)
 	}
 	c.await(stored.Connector, `"healthy":true`, `"records":0`, `"lag":0`)
 
 	c.must(c.Delete(ctx, "", "Picky", true))
 	stored, err = c.try("Picky", "topics=rows")
-	if c.must(err); stored.Warnings != nil || c.forgotten.Load() != 1 {
+	c.must(err)
+	if stored.Warnings != nil || c.forgotten.Load() != 1 {
 		t.Errorf("the warnings are %q, and %d offsets were forgotten outside", stored.Warnings, c.forgotten.Load())
 	}
 	c.await(stored.Connector, `"records":2`, `"lag":0`)
@@ -137,8 +144,14 @@ func TestForgottenSinkStartsAnew(t *testing.T) {
 func TestSecretsInURLs(t *testing.T) {
 	c := start(t)
 	for value, secret := range map[string]bool{
-		"https://host:8443/": false, "http://[::1]:80, http://b": false, "host:8081": false,
-		"https://host/T0/token": true, "https://host?token": true, "http://u:pass@host": true, "u:pass@host": true, "http://a,http://u:p/w@b": true,
+		"https://host:8443/":        false,
+		"http://[::1]:80, http://b": false,
+		"host:8081":                 false,
+		"https://host/T0/token":     true,
+		"https://host?token":        true,
+		"http://u:pass@host":        true,
+		"u:pass@host":               true,
+		"http://a,http://u:p/w@b":   true,
 	} {
 		for _, name := range []string{"url", "value.converter.schema.registry.url"} {
 			if got := c.Masked(rest.Config{"connector.class": "Picky", name: value})[name]; (got == rest.Hidden) != secret {

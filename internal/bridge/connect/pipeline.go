@@ -132,7 +132,8 @@ func (p *pipeline) decode(r *plugin.SinkRecord, raw *record.Record, topic string
 		Topic: topic, Partition: partition, HasPartition: true, Offset: int64(raw.Offset), HasOffset: true, Timestamp: raw.Timestamp,
 	}
 	window, found := p.windows.byTopic[topic]
-	if r.Windowed = found && raw.Key != nil; r.Windowed {
+	r.Windowed = found && raw.Key != nil
+	if r.Windowed {
 		r.Key, err = p.decodeWindowed(window, topic, raw)
 	} else {
 		r.Key = get(p.key, "key", raw.Key)
@@ -173,7 +174,8 @@ func (r ownerRegistry) ID(ctx context.Context, name string, source schema.Source
 	if err == nil {
 		return v.Schema.ID, nil
 	}
-	if err = fmt.Errorf("the subject %q: %w", name, err); isPassing(err) || ctx.Err() != nil {
+	err = fmt.Errorf("the subject %q: %w", name, err)
+	if isPassing(err) || ctx.Err() != nil {
 		return 0, plugin.Temporary(err)
 	} else if errors.Is(err, registry.ErrIncompatible) {
 		return 0, convert.Incompatible(fmt.Sprintf("run polylog schema config %s --compatibility NONE", name), err)

@@ -143,7 +143,8 @@ func positionOf(committed []byte, sp *spec) (*position, error) {
 	p := new(position)
 	if len(committed) > 0 {
 		r := codec.NewReader(committed)
-		if r.Fields(p.fields); r.Close() != nil {
+		r.Fields(p.fields)
+		if r.Close() != nil {
 			return nil, fmt.Errorf("reading the position of a connector: %w", r.Close())
 		}
 	}
@@ -157,7 +158,8 @@ func positionOf(committed []byte, sp *spec) (*position, error) {
 		p.source = sp.Position
 	}
 	p.inputs = slices.DeleteFunc(p.inputs, func(in inputPosition) bool {
-		return p.reset < sp.Reset && slices.ContainsFunc(sp.Starts, func(s start) bool { return s.partitionKey == in.partitionKey && s.Reset > p.reset })
+		return p.reset < sp.Reset &&
+			slices.ContainsFunc(sp.Starts, func(s start) bool { return s.partitionKey == in.partitionKey && s.Reset > p.reset })
 	})
 	p.reset, p.topicsReset = sp.Reset, sp.TopicsReset
 	return p, nil

@@ -64,7 +64,8 @@ func (s *Service) addReceipts(id job.ID, counted receipts) {
 	defer s.mu.Unlock()
 	sum, waits := s.receipts[id]
 	sum.add(counted)
-	if s.receipts[id] = sum; !waits && !s.closed {
+	s.receipts[id] = sum
+	if !waits && !s.closed {
 		s.opts.Clock.AfterFunc(countInterval, func() { s.opts.Scheduler.Go(func() { s.storeReceipts(id) }) })
 	}
 }

@@ -22,7 +22,13 @@ func (s *sinkRun) WriteReport(ctx context.Context, r *plugin.Record) error {
 	for _, h := range r.Headers {
 		c.headers = append(c.headers, header{c.keep(data.String(h.Name).Bytes()), c.keep(h.Value.Bytes())})
 	}
-	c.list = append(c.list, change{index: -1, target: to, key: c.keep(r.Key.Value.Bytes()), value: c.keep(r.Value.Value.Bytes()), headers: len(r.Headers)})
+	c.list = append(c.list, change{
+		index:   -1,
+		target:  to,
+		key:     c.keep(r.Key.Value.Bytes()),
+		value:   c.keep(r.Value.Value.Bytes()),
+		headers: len(r.Headers),
+	})
 	return nil
 }
 

@@ -34,8 +34,10 @@ type recorder struct {
 func (r *recorder) class() *plugin.Class {
 	r.values = map[string][]string{}
 	return &plugin.Class{
-		Names: []string{"Recorder"}, Sink: true, Defaults: map[string]string{"key.converter": convert.ByteArrayClass, "value.converter": convert.ByteArrayClass},
-		New: func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return r, nil },
+		Names:    []string{"Recorder"},
+		Sink:     true,
+		Defaults: map[string]string{"key.converter": convert.ByteArrayClass, "value.converter": convert.ByteArrayClass},
+		New:      func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return r, nil },
 	}
 }
 

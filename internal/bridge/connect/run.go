@@ -91,7 +91,8 @@ func (r *run) once(ctx context.Context) (err error) {
 		switch p := recover().(type) {
 		case nil:
 		case error, string:
-			r.task.service.opts.Logger.Error("a connector panicked", "connector", r.task.job.Name, "panic", r.redact(fmt.Sprint(p)), "stack", string(debug.Stack()))
+			r.task.service.opts.Logger.Error("a connector panicked",
+				"connector", r.task.job.Name, "panic", r.redact(fmt.Sprint(p)), "stack", string(debug.Stack()))
 			err = fmt.Errorf("internal error: %v", p)
 		default:
 			panic(p) // the simulator ends a process

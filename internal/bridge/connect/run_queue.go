@@ -88,7 +88,9 @@ func (q *queueRun) close() {
 		return
 	}
 	// The order of a map would make a simulated run unrepeatable.
-	for _, m := range slices.SortedFunc(maps.Keys(q.held), func(a, b *plugin.SinkRecord) int { return cmp.Compare(a.Raw.Offset, b.Raw.Offset) }) {
+	for _, m := range slices.SortedFunc(maps.Keys(q.held), func(a, b *plugin.SinkRecord) int {
+		return cmp.Compare(a.Raw.Offset, b.Raw.Offset)
+	}) {
 		q.end(m, plugin.Release)
 	}
 	q.suspend()
@@ -229,7 +231,8 @@ func (q *queueRun) Settle(m *plugin.SinkRecord, outcome plugin.Outcome, cause er
 		q.deadLetter(m, &recordError{"TASK_PUT", q.class.Names[0], cause})
 		return
 	}
-	if q.end(m, outcome); outcome == plugin.Ack {
+	q.end(m, outcome)
+	if outcome == plugin.Ack {
 		q.count(countRecords)
 	}
 }

@@ -125,7 +125,8 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 	kept = s.records[:0]
 	for i := range s.records {
 		r := &s.records[i]
-		if r.Legacy = int64(r.Raw.Offset) < s.legacyEnds[r.Input]; s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
+		r.Legacy = int64(r.Raw.Offset) < s.legacyEnds[r.Input]
+		if s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
 			s.lastRead[r.Input] = r.Fingerprint()
 			continue
 		}
@@ -147,7 +148,8 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 			}
 			break
 		}
-		if s.lastRead[r.Input] = r.Fingerprint(); keep {
+		s.lastRead[r.Input] = r.Fingerprint()
+		if keep {
 			s.noteOmission(r)
 			kept = append(kept, *r)
 		}

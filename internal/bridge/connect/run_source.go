@@ -48,7 +48,8 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 		}
 		c, err = p.encode(ctx, own, &r.open)
 	}
-	if c.target = to; err == nil {
+	c.target = to
+	if err == nil {
 		r.open.list = append(r.open.list, c)
 		emitted.IsMessage = own.IsMessage
 		return nil
@@ -58,7 +59,8 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 		err = &recordError{"KAFKA_PRODUCE", "", fmt.Errorf("%w. A RegexRouter, as the last transform, can change the name", err)}
 	}
 	if bad, ok := errors.AsType[*recordError](err); ok {
-		if err = r.tolerate(fmt.Sprintf("a record for %q", emitted.Topic), bad); err == nil {
+		err = r.tolerate(fmt.Sprintf("a record for %q", emitted.Topic), bad)
+		if err == nil {
 			r.task.update(func(s *shared) { s.counted[countRejected]++ })
 		}
 	}
@@ -159,7 +161,8 @@ func (r *run) createTopic(ctx context.Context, name string) (*shard.Topic, error
 		return nil, err
 	}
 	result, err := call(ctx, r, func(done func(metadata.TopicResult)) {
-		meta.CreateTopics(shard.NoClient, []metadata.NewTopic{r.newTopic(r.task.job.Tenant, name)}, false, func(results []metadata.TopicResult) { done(results[0]) })
+		meta.CreateTopics(shard.NoClient, []metadata.NewTopic{r.newTopic(r.task.job.Tenant, name)},
+			false, func(results []metadata.TopicResult) { done(results[0]) })
 	})
 	if err != nil || result.Topic != nil {
 		return result.Topic, err
@@ -167,7 +170,8 @@ func (r *run) createTopic(ctx context.Context, name string) (*shard.Topic, error
 	if t := meta.TopicOf(r.task.job.Tenant, name); t != nil { // another task was faster
 		return t, nil
 	}
-	if err = fmt.Errorf("creating the topic %q: %w", name, result.Err); result.Err == nil || isPassing(err) || errors.Is(err, broker.ErrTopicExists) {
+	err = fmt.Errorf("creating the topic %q: %w", name, result.Err)
+	if result.Err == nil || isPassing(err) || errors.Is(err, broker.ErrTopicExists) {
 		return nil, plugin.Temporary(err)
 	}
 	return nil, err

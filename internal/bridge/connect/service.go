@@ -105,7 +105,8 @@ func (s *Service) Start(jobs *job.Runtime) {
 func (s *Service) Close() {
 	s.end()
 	s.mu.Lock()
-	if s.closed = true; s.expiry != nil {
+	s.closed = true
+	if s.expiry != nil {
 		s.expiry.Stop()
 	}
 	s.mu.Unlock()
@@ -221,7 +222,8 @@ func (s *Service) busyTasks(c *Connector) (tasks []int) {
 	}
 	inputs := s.inputsOf(c.Tenant(), c.spec)
 	for i, t := range c.job.Tasks {
-		if !c.spec.Sink || s.queueOfTask(c.job, c.spec, i) != nil || slices.ContainsFunc(inputs, func(p inputPartition) bool { return p.isReadBy(t) }) {
+		if !c.spec.Sink || s.queueOfTask(c.job, c.spec, i) != nil ||
+			slices.ContainsFunc(inputs, func(p inputPartition) bool { return p.isReadBy(t) }) {
 			tasks = append(tasks, i)
 		}
 	}

@@ -114,7 +114,13 @@ func receiverSettings() []plugin.Setting {
 		{Name: "topic.creation.*", Support: plugin.Ignored, Doc: "This connector creates no topic."},
 	}
 	for _, side := range converterSides {
-		all = append(all, plugin.Setting{Name: side + ".converter", Support: plugin.Refused, Default: convert.ByteArrayClass, Values: []string{"ByteArrayConverter"}, Doc: asItArrives})
+		all = append(all, plugin.Setting{
+			Name:    side + ".converter",
+			Support: plugin.Refused,
+			Default: convert.ByteArrayClass,
+			Values:  []string{"ByteArrayConverter"},
+			Doc:     asItArrives,
+		})
 	}
 	return all
 }

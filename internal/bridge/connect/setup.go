@@ -46,7 +46,8 @@ var literalNames = []string{nameName, className, topicsName, topicsRegexName, qu
 
 // Class returns the class that a name stands for, or nil.
 func (s *Service) Class(name string) *plugin.Class {
-	if i := slices.IndexFunc(s.opts.Classes, func(c *plugin.Class) bool { return isNamed(c.Names, strings.TrimSpace(name), "Connector") }); i >= 0 {
+	i := slices.IndexFunc(s.opts.Classes, func(c *plugin.Class) bool { return isNamed(c.Names, strings.TrimSpace(name), "Connector") })
+	if i >= 0 {
 		return s.opts.Classes[i]
 	}
 	return nil
@@ -63,7 +64,8 @@ func (s *Service) layOut(config rest.Config) *layout {
 		return l
 	}
 	table := SettingsOf(l.class)
-	if l.parts[0].table = table; l.class.Receives {
+	l.parts[0].table = table
+	if l.class.Receives {
 		return l
 	}
 	for _, side := range converterSides {
@@ -96,7 +98,8 @@ func (l *layout) addConverter(setting, name string) {
 	l.parts = append(l.parts, p)
 	var names []string
 	for _, c := range convert.Classes() {
-		if names = append(names, c.Names[0]); isNamed(c.Names, name, "Converter") {
+		names = append(names, c.Names[0])
+		if isNamed(c.Names, name, "Converter") {
 			p.class, p.table, p.converter = c.Names[0], c.Settings, c
 			return
 		}
@@ -116,7 +119,8 @@ func (l *layout) addAliases(config rest.Config, setting string, classes []*plugi
 		l.parts = append(l.parts, p)
 		var names []string
 		for _, c := range classes {
-			if names = append(names, c.Names[0]); isNamed(c.Names, strings.TrimSpace(config[p.prefix+"type"]), "") {
+			names = append(names, c.Names[0])
+			if isNamed(c.Names, strings.TrimSpace(config[p.prefix+"type"]), "") {
 				p.class, p.transform = c.Names[0], c
 				p.table = slices.Concat([]plugin.Setting{{Name: "type", Required: true, Doc: "The class."}}, common, c.Settings)
 			}
@@ -204,21 +208,25 @@ func (s *Service) setUp(tenant string, config rest.Config) *setup {
 	values := u.resolve(config, s.opts.Secrets)
 	for _, p := range u.parts {
 		var problems []plugin.Problem
-		if p.config, problems = plugin.Parse(p.table, values[p]); p.table != nil && !u.unresolved {
+		p.config, problems = plugin.Parse(p.table, values[p])
+		if p.table != nil && !u.unresolved {
 			u.add(p, problems...)
 		}
 	}
-	if u.config = u.parts[0].config; u.class.Sink && !u.unresolved {
+	u.config = u.parts[0].config
+	if u.class.Sink && !u.unresolved {
 		u.checkSubscription(config, s.queueNames(config))
 	}
 	if u.err() != nil {
 		return u
 	}
-	if u.createSteps(); !u.class.Sink && !u.class.Receives {
+	u.createSteps()
+	if !u.class.Sink && !u.class.Receives {
 		u.readTopicGroups()
 	}
 	var err error
-	if u.host, err = s.host(tenant, config[nameName]); err == nil {
+	u.host, err = s.host(tenant, config[nameName])
+	if err == nil {
 		u.connector, err = u.class.New(u.config, u.host)
 	}
 	u.addError(u.parts[0], err)
@@ -250,7 +258,8 @@ func (u *setup) resolve(config rest.Config, secrets secret.Resolver) map[*part]m
 			u.unresolved = true
 			u.refuse(name, "%v", err)
 		}
-		if u.redactor = append(u.redactor, found...); u.setting(name) != nil && u.setting(name).Support == plugin.Supported && u.isSecret(name, value) {
+		u.redactor = append(u.redactor, found...)
+		if u.setting(name) != nil && u.setting(name).Support == plugin.Supported && u.isSecret(name, value) {
 			u.redactor = append(append(u.redactor, value), secretsOfURL(value)...)
 		}
 		values[p][name[len(p.prefix):]] = value
@@ -302,14 +311,16 @@ func (u *setup) createSteps() {
 		}
 		var err error
 		created[p], err = p.transform.New(p.config)
-		if u.addError(p, err); !strings.HasPrefix(p.prefix, "transforms.") {
+		u.addError(p, err)
+		if !strings.HasPrefix(p.prefix, "transforms.") {
 			continue
 		}
 		next := step{part: p, Transform: created[p]}
 		if alias := p.config.String("predicate"); alias != "" {
 			next.negate = p.config.Bool("negate")
 			condition := u.partAt("predicates." + alias + ".")
-			if next.predicate = created[condition]; condition == nil {
+			next.predicate = created[condition]
+			if condition == nil {
 				u.refuse(p.prefix+"predicate", "must be an alias that the setting predicates lists")
 			}
 		}

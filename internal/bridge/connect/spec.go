@@ -68,7 +68,8 @@ type start struct {
 
 // setStart makes a partition's task continue at an offset, as part of the change that Reset counts.
 func (s *spec) setStart(key partitionKey, offset int64, recoveries uint32) {
-	s.Starts = append(slices.DeleteFunc(s.Starts, func(old start) bool { return old.partitionKey == key }), start{key, offset, s.Reset, recoveries})
+	s.Starts = append(slices.DeleteFunc(s.Starts, func(old start) bool { return old.partitionKey == key }),
+		start{key, offset, s.Reset, recoveries})
 }
 
 // isChosen reports whether a user has ever set or reset a partition's offset.
@@ -140,7 +141,8 @@ func subscriptionOf(config rest.Config) (s subscription, err error) {
 // namesIn returns the names in a list with commas, each once.
 func namesIn(list string) (names []string) {
 	for name := range strings.SplitSeq(list, ",") {
-		if name = strings.TrimSpace(name); name != "" && !slices.Contains(names, name) {
+		name = strings.TrimSpace(name)
+		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -77,7 +77,8 @@ func (s *Service) Status(ctx context.Context, c *Connector) rest.Status {
 		addFact(&st, f)
 	}
 	unstarted := slices.ContainsFunc(st.Tasks, func(t rest.TaskStatus) bool { return t.State.State != rest.Running })
-	if st.Healthy = c.State() == rest.Running && len(st.Problems) == 0 && !unstarted; st.Connector.Trace == "" && len(st.Problems) > 0 {
+	st.Healthy = c.State() == rest.Running && len(st.Problems) == 0 && !unstarted
+	if st.Connector.Trace == "" && len(st.Problems) > 0 {
 		st.Connector.Trace = st.Problems[0]
 	}
 	return st
@@ -128,7 +129,8 @@ func (s *Service) addTasks(st *rest.Status, p *progress) {
 			addProblems(st, task.Trace)
 		}
 		if at := p.positions[i]; task.State == rest.Running {
-			if addProblems(st, at.loss); at.rejection != "" && now.Sub(time.UnixMilli(at.rejectedAt)) < rejectionTime {
+			addProblems(st, at.loss)
+			if at.rejection != "" && now.Sub(time.UnixMilli(at.rejectedAt)) < rejectionTime {
 				addProblems(st, "it has just skipped "+at.rejection)
 			}
 			for _, f := range at.facts {
@@ -156,7 +158,8 @@ func (p *progress) judge(task int, now time.Time) (state, problem string) {
 	case !at.started:
 		return rest.Unassigned, ""
 	case at.problem == "" && at.waiting != 0 && since(at.waiting) > stuckTime:
-		return rest.Running, strings.TrimSuffix(fmt.Sprintf("records have waited for task %d for %s: %s", task, since(at.waiting), t.LastError), ": ")
+		return rest.Running, strings.TrimSuffix(fmt.Sprintf("records have waited for task %d for %s: %s",
+			task, since(at.waiting), t.LastError), ": ")
 	}
 	return rest.Running, at.problem
 }
@@ -186,8 +189,10 @@ func (s *Service) addLag(ctx context.Context, st *rest.Status, p *progress) {
 	}
 	for i, in := range inputs {
 		offset, first := p.offsetIn(in), int64(views[i].Start)
-		if lag += max(int64(views[i].Stable)-max(offset, first), 0); offset >= 0 && offset < first && p.State() != rest.Running {
-			addProblems(st, fmt.Sprintf("offsets %d to %d of partition %d of %q were deleted before they were read", offset, first-1, in.Number(), in.topic.Name))
+		lag += max(int64(views[i].Stable)-max(offset, first), 0)
+		if offset >= 0 && offset < first && p.State() != rest.Running {
+			addProblems(st, fmt.Sprintf("offsets %d to %d of partition %d of %q were deleted before they were read",
+				offset, first-1, in.Number(), in.topic.Name))
 		}
 	}
 	st.Lag = &lag
@@ -254,7 +259,12 @@ func (s *Service) SinkPositions(ctx context.Context, c *Connector) (all []SinkPo
 	}
 	for _, in := range s.inputsOf(p.Tenant(), p.spec) {
 		task := slices.IndexFunc(p.job.Tasks, in.isReadBy)
-		at := SinkPosition{Partition: in.Partition, Next: p.offsetIn(in), Batching: batching, ReadAll: task >= 0 && p.positions[task].waiting == 0}
+		at := SinkPosition{
+			Partition: in.Partition,
+			Next:      p.offsetIn(in),
+			Batching:  batching,
+			ReadAll:   task >= 0 && p.positions[task].waiting == 0,
+		}
 		if task >= 0 && p.positions[task].revision == p.job.Revision && IsStaleCopy(p.positions[task].loss) {
 			at.StaleCopy = p.positions[task].loss
 		}

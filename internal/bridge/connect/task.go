@@ -267,7 +267,8 @@ func (t *task) takeChanges(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := &t.shared
-	if s.idle = false; t.next == len(t.taken.list) && len(s.pending.list) > 0 {
+	s.idle = false
+	if t.next == len(t.taken.list) && len(s.pending.list) > 0 {
 		t.taken.reset()
 		t.taken.takeFrom(&s.pending)
 		t.next, t.nextHeader, t.takenAt = 0, 0, s.handed

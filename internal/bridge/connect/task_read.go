@@ -123,7 +123,8 @@ func (t *task) openLogs(own []inputPartition) error {
 			return cmp.Or(reopenIfGone(t.service.broker.Jobs.Topic(key.Topic)), err)
 		}
 		in := &input{Partition: partition.describe(), key: key, log: log, isStream: topic.Definition != nil}
-		if in.Chosen = t.spec.isChosen(key); partition.Shard() != partition.reader {
+		in.Chosen = t.spec.isChosen(key)
+		if partition.Shard() != partition.reader {
 			in.foreign, in.recoveries = partition.Partition, partition.Recoveries()
 		}
 		t.inputs = append(t.inputs, in)
@@ -175,7 +176,8 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 	if p.limit > 0 && !p.moved {
 		if t.shared.pending.size() < pendingBytes {
 			size, err := t.fill(p, max(t.memory.offer(pollCopies*pollBytes)/pollCopies, leastPollBytes), budget)
-			if t.memory.keep(pollCopies * size); err != nil {
+			t.memory.keep(pollCopies * size)
+			if err != nil {
 				return false, err
 			}
 		}
@@ -240,7 +242,8 @@ func (t *task) noteLoss(in *input) {
 		in.lost += lost
 		t.position.loss = fmt.Sprintf("%d offsets of partition %d of %q were deleted before they were read: "+
 			"raise the topic's retention, and restart the connector to clear this", lost, in.Number, in.Topic)
-		t.service.opts.Logger.Warn("records were deleted before a connector read them", "connector", t.job.Name, "topic", in.Topic, "partition", in.Number, "offsets", lost)
+		t.service.opts.Logger.Warn("records were deleted before a connector read them",
+			"connector", t.job.Name, "topic", in.Topic, "partition", in.Number, "offsets", lost)
 	}
 }
 

@@ -54,7 +54,8 @@ func (t *task) applyChanges(now time.Time, budget job.Budget) error {
 			return err
 		}
 		t.move(&list[end])
-		if t.next, t.nextHeader = end+1, nextHeader; t.next == len(list) {
+		t.next, t.nextHeader = end+1, nextHeader
+		if t.next == len(list) {
 			t.applied = t.takenAt
 		}
 	}
@@ -151,7 +152,8 @@ func (t *task) outputOf(c *change, key []byte) (_ *job.Output, err error) {
 		if err := t.openTarget(to); err != nil {
 			return nil, err
 		}
-		if t.targets = append(t.targets, to); !t.spec.Sink && !slices.Contains(t.position.topics, to.id) {
+		t.targets = append(t.targets, to)
+		if !t.spec.Sink && !slices.Contains(t.position.topics, to.id) {
 			t.position.topics = append(t.position.topics, to.id)
 		}
 	}
@@ -166,7 +168,8 @@ func (t *task) outputOf(c *change, key []byte) (_ *job.Output, err error) {
 		number = int(t.sticky % count)
 	}
 	if to.outputs[number] == nil {
-		if to.outputs[number], err = t.env.Sink(to.id, number); err == nil {
+		to.outputs[number], err = t.env.Sink(to.id, number)
+		if err == nil {
 			to.outputs[number].Compress(to.codec)
 		}
 	}

@@ -111,7 +111,9 @@ func (s *Service) checkNewTopic(ctx context.Context, t metadata.NewTopic) error 
 		return nil
 	}
 	err := broker.AwaitContext(ctx, func(done func(error)) {
-		s.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{t}, true, func(results []metadata.TopicResult) { done(results[0].Err) })
+		s.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{t}, true, func(results []metadata.TopicResult) {
+			done(results[0].Err)
+		})
 	})
 	if err != nil {
 		return fmt.Errorf("a topic cannot be created with these settings: %w", err)
@@ -127,19 +129,27 @@ func (s *Service) Validate(ctx context.Context, owner access.Principal, tenant s
 	index := map[string]int{}
 	add := func(row plugin.Setting) {
 		d := definitionOf(&row, len(v.Configs))
-		value := rest.Value{Name: row.Name, Value: d.DefaultValue, RecommendedValues: append([]string{}, row.Values...), Errors: []string{}, Visible: true}
+		value := rest.Value{
+			Name:              row.Name,
+			Value:             d.DefaultValue,
+			RecommendedValues: append([]string{}, row.Values...),
+			Errors:            []string{},
+			Visible:           true,
+		}
 		if given, ok := config[row.Name]; ok && u.isSecret(row.Name, given) {
 			value.Value = new(rest.Hidden)
 		} else if ok {
 			value.Value = &given
 		}
-		if index[row.Name], v.Configs = len(v.Configs), append(v.Configs, rest.Checked{Definition: d, Value: value}); !slices.Contains(v.Groups, d.Group) {
+		index[row.Name], v.Configs = len(v.Configs), append(v.Configs, rest.Checked{Definition: d, Value: value})
+		if !slices.Contains(v.Groups, d.Group) {
 			v.Groups = append(v.Groups, d.Group)
 		}
 	}
 	for _, p := range u.parts {
 		for _, row := range Offered(p.table) {
-			if row.Name = p.prefix + row.Name; p.prefix != "" {
+			row.Name = p.prefix + row.Name
+			if p.prefix != "" {
 				row.Group = groupConverters
 			}
 			add(row)
@@ -161,10 +171,18 @@ func (s *Service) Validate(ctx context.Context, owner access.Principal, tenant s
 
 // Offered returns the rows of a table that a form offers: the supported ones that are not patterns.
 func Offered(table []plugin.Setting) []plugin.Setting {
-	return slices.DeleteFunc(slices.Clone(table), func(s plugin.Setting) bool { return s.Support != plugin.Supported || strings.Contains(s.Name, "*") })
+	return slices.DeleteFunc(slices.Clone(table), func(s plugin.Setting) bool {
+		return s.Support != plugin.Supported || strings.Contains(s.Name, "*")
+	})
 }
 
-var typeNames = map[plugin.Type]string{plugin.String: "STRING", plugin.Password: "PASSWORD", plugin.Boolean: "BOOLEAN", plugin.Int: "LONG", plugin.List: "LIST"}
+var typeNames = map[plugin.Type]string{
+	plugin.String:   "STRING",
+	plugin.Password: "PASSWORD",
+	plugin.Boolean:  "BOOLEAN",
+	plugin.Int:      "LONG",
+	plugin.List:     "LIST",
+}
 
 func definitionOf(s *plugin.Setting, order int) rest.Definition {
 	d := rest.Definition{
@@ -190,7 +208,11 @@ type Plugin struct {
 // Plugins returns all classes, those of connectors first.
 func (s *Service) Plugins() (all []Plugin) {
 	add := func(kind, title, doc string, names []string, settings []plugin.Setting) {
-		all = append(all, Plugin{rest.Plugin{Class: names[0], Type: kind, Version: s.opts.Version, Title: title, Description: doc}, names, settings})
+		all = append(all, Plugin{
+			rest.Plugin{Class: names[0], Type: kind, Version: s.opts.Version, Title: title, Description: doc},
+			names,
+			settings,
+		})
 	}
 	for _, c := range s.opts.Classes {
 		add((&spec{Sink: c.Sink}).typeName(), c.Title, c.Doc, c.Names, c.Settings)

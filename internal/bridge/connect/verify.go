@@ -38,7 +38,8 @@ func (t *task) serveProbe(p *probe) error {
 		in.log.SeekTo(from)
 	}
 	records, err := in.log.Peek(1)
-	if p.from = int64(in.log.Next()); errors.Is(err, job.ErrNotYet) {
+	p.from = int64(in.log.Next())
+	if errors.Is(err, job.ErrNotYet) {
 		return nil
 	} else if err != nil {
 		return err
@@ -122,7 +123,8 @@ func (s *sinkRun) addEvidence(ctx context.Context, input int, stored plugin.Posi
 	if err != nil || stored.Offset <= p.start {
 		return stored, err
 	}
-	if p, err = s.look(ctx, input, stored.Offset-1); p.found.Offset == stored.Offset-1 {
+	p, err = s.look(ctx, input, stored.Offset-1)
+	if p.found.Offset == stored.Offset-1 {
 		stored.Last = p.found
 	}
 	return stored, err

@@ -49,7 +49,9 @@ func (p *pipeline) decodeWindowed(window plugin.KeyWindow, topic string, raw *re
 		if kind != data.KindMap {
 			own = []data.Value{data.String(window.Column), key.Value}
 		}
-		return data.Datum{Value: data.Map(join(own, data.String(plugin.WindowStart), data.Int(start), data.String(plugin.WindowEnd), data.Int(end)))}, nil
+		return data.Datum{
+			Value: data.Map(join(own, data.String(plugin.WindowStart), data.Int(start), data.String(plugin.WindowEnd), data.Int(end))),
+		}, nil
 	}
 	if kind != data.KindStruct {
 		own = []data.Value{key.Value}
@@ -57,7 +59,10 @@ func (p *pipeline) decodeWindowed(window plugin.KeyWindow, topic string, raw *re
 	if key.Value.IsNull() { // a query writes no such key
 		return key, nil
 	}
-	return data.Datum{Schema: p.windows.withBounds(key.Schema, window.Column), Value: data.Struct(join(own, data.Int(start), data.Int(end)))}, nil
+	return data.Datum{
+		Schema: p.windows.withBounds(key.Schema, window.Column),
+		Value:  data.Struct(join(own, data.Int(start), data.Int(end))),
+	}, nil
 }
 
 // withBounds returns the schema of a windowed key. Sinks compare schemas by their addresses.
@@ -70,7 +75,10 @@ func (w *keyWindows) withBounds(key *data.Schema, column string) *data.Schema {
 	if key.Type == data.TypeStruct {
 		s.Name, s.Fields = key.Name, slices.Clone(key.Fields)
 	}
-	s.Fields = append(s.Fields, data.Field{Name: plugin.WindowStart, Schema: plugin.WindowBound}, data.Field{Name: plugin.WindowEnd, Schema: plugin.WindowBound})
+	s.Fields = append(s.Fields, data.Field{Name: plugin.WindowStart, Schema: plugin.WindowBound}, data.Field{
+		Name:   plugin.WindowEnd,
+		Schema: plugin.WindowBound,
+	})
 	if len(w.schemas) == keptWindowSchemas {
 		clear(w.schemas)
 	}

@@ -64,7 +64,8 @@ func (a *author) authorize(k *key, uris []*client.URI, ownUpstream bool) error {
 		if ownUpstream && !asServer {
 			continue
 		}
-		if err := access.Require(k.remoteNeeds(a.meta, uri.Vhost), func(r access.Right) error { return a.authorizeRemote(r, asServer) }); err != nil {
+		err := access.Require(k.remoteNeeds(a.meta, uri.Vhost), func(r access.Right) error { return a.authorizeRemote(r, asServer) })
+		if err != nil {
 			return err
 		}
 	}
@@ -78,7 +79,8 @@ func (a *author) authorizeRemote(right access.Right, asServer bool) error {
 		r = frozen.PossibleSNSTopic(r.Tenant, r.Name) // it may be a topic at another server
 	}
 	topic := route.LinkedExchange(r.Name)
-	if topic != "" && a.denied(action, frozen.PossibleSNSTopic(r.Tenant, topic)) || a.denied(action, r) || asServer && a.lacksPermission(action, r) {
+	if topic != "" && a.denied(action, frozen.PossibleSNSTopic(r.Tenant, topic)) ||
+		a.denied(action, r) || asServer && a.lacksPermission(action, r) {
 		return access.Refusal(a.who, action, r)
 	}
 	return nil

@@ -134,7 +134,8 @@ func (x *exchangeEnd) moveBacklog(ctx context.Context, former *exchangeEnd, own 
 	}
 	defer s.Abort()
 	if locate(s.Source, former.queue(s.Source)) != own {
-		if finished, err = x.retire(ctx, former, s); !finished {
+		finished, err = x.retire(ctx, former, s)
+		if !finished {
 			return false, err
 		}
 	}
@@ -163,7 +164,8 @@ func (x *exchangeEnd) retire(ctx context.Context, former *exchangeEnd, s *link.S
 		left, err = deleteIfUnused(s.Source, queue)
 	}
 	again := former.contested
-	switch former.contested = left.ConsumerCount > 0; {
+	former.contested = left.ConsumerCount > 0
+	switch {
 	case link.NotFound(err), err == nil && isUnused(left):
 		return !spare, nil
 	case err != nil:
@@ -196,7 +198,8 @@ func (x *exchangeEnd) move(ctx context.Context, from *exchangeEnd, s *link.Sessi
 // deleteIfUnused deletes a queue if it has neither messages nor consumers, which may hold messages. It returns what is
 // left. The delete has no if-empty, which RabbitMQ's quorum queues refuse.
 func deleteIfUnused(c link.End, queue string) (left wire.QueueDeclareOk, err error) {
-	if left, err = inspect(c, queue); err != nil || !isUnused(left) {
+	left, err = inspect(c, queue)
+	if err != nil || !isUnused(left) {
 		return left, err
 	}
 	return left, c.Call(&wire.QueueDelete{Queue: []byte(queue)}, &wire.QueueDeleteOk{})

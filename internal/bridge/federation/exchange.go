@@ -122,13 +122,18 @@ func (x *exchangeEnd) declare(ctx context.Context, s *link.Session, queue string
 	there, err := exists(c, x.key.remote)
 	if here := x.opts.Broker.Metadata.Exchange(x.key.vhost, x.key.name); err == nil && !there && here != nil {
 		err = c.Call(&wire.ExchangeDeclare{
-			Exchange: []byte(x.key.remote), Type: []byte(here.Type), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: field.Table(here.Arguments),
+			Exchange:   []byte(x.key.remote),
+			Type:       []byte(here.Type),
+			Durable:    here.Durable,
+			AutoDelete: here.AutoDelete,
+			Arguments:  field.Table(here.Arguments),
 		}, &wire.ExchangeDeclareOk{})
 	}
 	if err != nil {
 		return false, false, fmt.Errorf("declaring the upstream's exchange: %w", err)
 	}
-	if outdated, spare, err = x.declareQueue(ctx, s, &wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments}); err != nil {
+	outdated, spare, err = x.declareQueue(ctx, s, &wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments})
+	if err != nil {
 		return false, false, fmt.Errorf("declaring the upstream's queue: %w", err)
 	}
 	return outdated, spare, nil
@@ -164,7 +169,14 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(next)}, &wire.ExchangeDeleteOk{}); err != nil {
 		return fmt.Errorf("deleting an exchange at the upstream: %w", err)
 	}
-	m := &wire.ExchangeDeclare{Exchange: []byte(next), Type: []byte("fanout"), Durable: true, AutoDelete: true, Internal: true, Arguments: internal()}
+	m := &wire.ExchangeDeclare{
+		Exchange:   []byte(next),
+		Type:       []byte("fanout"),
+		Durable:    true,
+		AutoDelete: true,
+		Internal:   true,
+		Arguments:  internal(),
+	}
 	if !x.plain {
 		m.Type = []byte(route.Federation.String())
 		m.Arguments = m.Arguments.AppendInt("x-max-hops", x.up.hops)
@@ -180,7 +192,8 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 	if ctx.Err() != nil { // the new relay may still lack bindings
 		return ctx.Err()
 	}
-	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil { // the reply also shows that the earlier binds succeeded
+	// The reply also shows that the earlier binds succeeded.
+	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil {
 		return fmt.Errorf("mirroring the bindings: %w", err)
 	}
 	return nil
@@ -270,7 +283,8 @@ func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 	reach := route.Reach{Hops: x.up.hops, Cluster: x.key.cluster, Tenant: x.key.vhost}
 	var hops [2]field.Table // x-received-from entries: for redelivered messages, and for others
 	for i, again := range []bool{true, false} {
-		hops[i] = field.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("exchange", x.key.name).AppendBool("redelivered", again)
+		hops[i] = field.Table(nil).AppendString("uri", s.Source.URI.String()).
+			AppendString("exchange", x.key.name).AppendBool("redelivered", again)
 		if cluster, ok := s.Source.Server().Get("cluster_name"); ok {
 			hops[i] = hops[i].AppendValue("cluster-name", cluster)
 		}

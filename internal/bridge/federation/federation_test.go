@@ -31,7 +31,8 @@ func TestCheck(t *testing.T) {
 		if err != nil {
 			said = err.Error()
 		}
-		if strings.Join(vhosts, " ") != c.vhosts || (said == "") != (c.wrong == "") || !strings.Contains(said, c.wrong) || strings.Contains(said, "secret") {
+		if strings.Join(vhosts, " ") != c.vhosts || (said == "") != (c.wrong == "") ||
+			!strings.Contains(said, c.wrong) || strings.Contains(said, "secret") {
 			t.Errorf("%s %s: %v, %s", c.component, c.value, vhosts, said)
 		}
 	}
@@ -76,7 +77,9 @@ func TestLinksOfChangedUpstream(t *testing.T) {
 	keyed := func(value string) key {
 		all := upstreamsOf([]metadata.Parameter{{Key: metadata.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})
 		links := map[key]terms{}
-		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &metadata.Policy{Definition: route.AppendText(nil, "federation-upstream", "u")})
+		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &metadata.Policy{
+			Definition: route.AppendText(nil, "federation-upstream", "u"),
+		})
 		for k := range links {
 			return k
 		}
@@ -97,7 +100,10 @@ func TestLinksOfChangedUpstream(t *testing.T) {
 // hops returns an array with one table for each of the given strings, stored under name.
 func hops(name string, all ...string) (list field.Array) {
 	for _, text := range all {
-		list = list.Append(field.Value{Tag: field.TagTable, Raw: field.Table(nil).AppendString(name, text).AppendString("vhost", "/").AppendInt("hops", 2)})
+		list = list.Append(field.Value{
+			Tag: field.TagTable,
+			Raw: field.Table(nil).AppendString(name, text).AppendString("vhost", "/").AppendInt("hops", 2),
+		})
 	}
 	return list
 }
@@ -121,7 +127,8 @@ func TestBindingsGoOn(t *testing.T) {
 		over := 0
 		list, _ := field.Table(there.arguments).Get(boundFrom)
 		for hop := range list.Elements() {
-			if over++; over == 1 {
+			over++
+			if over == 1 {
 				v, _ := field.Table(hop.Raw).Get("hops")
 				left, _ = v.Int()
 			}
@@ -135,7 +142,9 @@ func TestBindingsGoOn(t *testing.T) {
 // An upstream would refuse a subscription's attributes in the binding of an exchange.
 func TestSubscriptionsGoOnAsPlainBindings(t *testing.T) {
 	r := &relay{reach: route.Reach{Hops: 9}}
-	there, _ := r.beyond(&metadata.Binding{Arguments: route.AppendText(route.AppendText(nil, "x-sns-RawMessageDelivery", "false"), "own", "kept")}, 1)
+	there, _ := r.beyond(&metadata.Binding{
+		Arguments: route.AppendText(route.AppendText(nil, "x-sns-RawMessageDelivery", "false"), "own", "kept"),
+	}, 1)
 	if arguments := route.Table(there.arguments); arguments.SNSAttributes() != nil || arguments.Text("own") != "kept" {
 		t.Errorf("the arguments at the upstream are %q", arguments)
 	}
@@ -183,7 +192,8 @@ func TestSuccessors(t *testing.T) {
 	} {
 		running, wanted := map[string]*member{}, map[key]terms{}
 		for from, to := range successors {
-			if running[from] = (&member{key: parse(from)}); to != "" {
+			running[from] = &member{key: parse(from)}
+			if to != "" {
 				wanted[parse(to)] = terms{}
 			}
 		}

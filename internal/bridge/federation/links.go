@@ -295,7 +295,8 @@ func (l *Links) build(k key, t terms, r *link.Runner) *member {
 	m := &member{Runner: r, opts: &l.opts, ledger: &l.ledger, key: k, terms: t}
 	m.log = l.opts.Logger.With("upstream", k.upstream, "vhost", k.vhost)
 	fields, _ := link.ReadFields([]byte(t.fields))
-	if m.up, m.wrong = parse(k.vhost, k.upstream, fields); t.refusal != "" {
+	m.up, m.wrong = parse(k.vhost, k.upstream, fields)
+	if t.refusal != "" {
 		m.wrong = errors.New(t.refusal)
 	}
 	if len(m.up.uris) > 0 {

@@ -79,7 +79,8 @@ func (q *queueEnd) tidy(context.Context)      {}
 func note(p *field.Properties, from field.Table, d *wire.BasicDeliver) {
 	visits := int64(1)
 	before, federated := p.Headers.Get(route.ReceivedFrom)
-	if federated = federated && before.Tag == field.TagArray; !federated {
+	federated = federated && before.Tag == field.TagArray
+	if !federated {
 		p.Headers = p.Headers.Without(nil, "x-original-exchange").Without(nil, "x-original-routing-key")
 		p.Headers = p.Headers.AppendString("x-original-exchange", string(d.Exchange)).AppendString("x-original-routing-key", string(d.RoutingKey))
 	}

@@ -36,7 +36,8 @@ func (m *member) fullSubscriber(ctx context.Context) string {
 		if !q.Refuses() || broker.AwaitContext(ctx, q.Recount) != nil {
 			continue
 		}
-		if s, has := q.Settings(), q.Stats(); s != nil && (s.MaxLength >= 0 && has.Ready >= s.MaxLength || s.MaxBytes >= 0 && has.Bytes >= s.MaxBytes) {
+		s, has := q.Settings(), q.Stats()
+		if s != nil && (s.MaxLength >= 0 && has.Ready >= s.MaxLength || s.MaxBytes >= 0 && has.Bytes >= s.MaxBytes) {
 			return q.Name()
 		}
 	}

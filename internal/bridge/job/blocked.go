@@ -47,7 +47,8 @@ func (f *flush) watch(since map[obstacle]time.Duration) {
 				if !seen {
 					first = now
 				}
-				if current[o] = first; now-first >= blockedTimeout || o.Full && now-first >= fullQueueTimeout {
+				current[o] = first
+				if now-first >= blockedTimeout || o.Full && now-first >= fullQueueTimeout {
 					f.end(&o.BlockedError)
 					return
 				}
@@ -102,7 +103,8 @@ func awaitedTasks(s *Status, self record.NodeID) (all []obstacle) {
 	}
 	for i := range s.Tasks {
 		t := &s.Tasks[i]
-		if t.Err == nil && t.Node != self && t.Node != 0 && t.Undelivered() == 0 && (t.Epoch == 0 || t.Flushed < t.FlushAsked || hasRecordsWaiting[i]) {
+		if t.Err == nil && t.Node != self && t.Node != 0 && t.Undelivered() == 0 &&
+			(t.Epoch == 0 || t.Flushed < t.FlushAsked || hasRecordsWaiting[i]) {
 			reason := fmt.Sprintf("its task at node %d commits nothing: run polylog health at that node, which may be short of disk or memory", t.Node)
 			all = append(all, obstacle{BlockedError: BlockedError{Reason: reason}, task: i, epoch: t.Epoch, sequence: t.Sequence})
 		}

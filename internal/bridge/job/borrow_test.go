@@ -47,7 +47,9 @@ type lender struct {
 func newLender(t *testing.T, workers, cores int) *lender {
 	l := &lender{rig: &rig{t: t, Node: brokertest.Start(t, brokertest.Options{})}, backlog: backlog{afterStep: func() {}}}
 	task := job.TaskDefinition{Home: l.Create("in", 1).Partitions[0].Shard()}
-	l.change(&jobstate.Create{Job: job.Job{Kind: "backlog", Name: "b", Owner: jobstate.Owner{Loopback: true}, Tasks: []job.TaskDefinition{task, task, task}}})
+	l.change(&jobstate.Create{
+		Job: job.Job{Kind: "backlog", Name: "b", Owner: jobstate.Owner{Loopback: true}, Tasks: []job.TaskDefinition{task, task, task}},
+	})
 	l.rt = job.Start(job.Options{
 		Broker: l.Broker, Kinds: map[string]job.Kind{"backlog": &l.backlog}, Clock: l.Clock, Logger: slog.New(slog.DiscardHandler),
 		Workers: workers, Cores: cores, Go: func(f func()) { l.started = append(l.started, f) },
@@ -127,10 +129,12 @@ func TestBorrowerHandsItsTaskBack(t *testing.T) {
 		l.steps, l.afterStep = 5, func() {}
 		l.NoteRequest()
 	}
-	if borrower(); l.steps != 5 {
+	borrower()
+	if l.steps != 5 {
 		t.Fatalf("the borrower has run %d steps after a request", 5-l.steps)
 	}
-	if l.runAll(); l.steps != 0 {
+	l.runAll()
+	if l.steps != 0 {
 		t.Errorf("%d steps are left, and no worker runs", l.steps)
 	}
 }

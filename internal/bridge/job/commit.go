@@ -144,7 +144,8 @@ func (e *Env) propose() error {
 
 // proposed handles the outcome of a commit.
 func (e *Env) proposed(err error) {
-	switch e.proposal.end(e.runner, err); {
+	e.proposal.end(e.runner, err)
+	switch {
 	case err == nil:
 		e.answers = append(e.answers, func() {
 			e.inFlight = false

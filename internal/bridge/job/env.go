@@ -77,7 +77,11 @@ func newEnv(r *runner) (*Env, error) {
 		if p == nil {
 			return nil, ErrReopen
 		}
-		e.changelog = &Changelog{Input: Input{runner: r, partition: p, next: p.LastReplica().LogStartOffset()}, out: Output{env: e}, end: p.LastReplica().HighWatermark()}
+		e.changelog = &Changelog{
+			Input: Input{runner: r, partition: p, next: p.LastReplica().LogStartOffset()},
+			out:   Output{env: e},
+			end:   p.LastReplica().HighWatermark(),
+		}
 	}
 	e.follow(claimed)
 	return e, nil
@@ -102,7 +106,8 @@ func (e *Env) follow(p *jobstate.Progress) {
 	e.progress = p
 	for _, box := range p.Inboxes {
 		if in := e.Inbox(int(box.Sender)); in.partition == nil {
-			if in.partition = e.runner.rt.broker.Jobs.Partition(box.Partition); in.partition != nil {
+			in.partition = e.runner.rt.broker.Jobs.Partition(box.Partition)
+			if in.partition != nil {
 				in.next = in.partition.LastReplica().LogStartOffset()
 				in.committed = in.next
 			}
@@ -197,7 +202,8 @@ func (e *Env) Count(counter int, n int64) {
 
 // Report records a problem that does not stop the task as its last error, in the commit.
 func (e *Env) Report(problem string) {
-	if problem = jobstate.ShortError(problem); problem != e.commit.LastError {
+	problem = jobstate.ShortError(problem)
+	if problem != e.commit.LastError {
 		e.commit.LastError = problem
 		e.touch()
 	}

@@ -31,7 +31,8 @@ func (f *foreignSource) boundsOf(p *shard.Partition) shard.Bounds {
 func (in *Input) loadForeign(end record.Offset) error {
 	f, r := in.foreign, in.runner
 	fetched, err := f.fetched, f.err
-	if f.fetched, f.err = nil, nil; err != nil {
+	f.fetched, f.err = nil, nil
+	if err != nil {
 		return err
 	}
 	if fetched != nil && f.from == in.next {
@@ -76,7 +77,8 @@ func (e *Env) hasFreshBounds(flush uint64) bool {
 	if r.fresh.begin(r) {
 		r.rt.broker.Views(parts, shard.Fresh, func(_ []shard.View, err error) {
 			r.post(func() {
-				if r.fresh.end(r, err); err == nil {
+				r.fresh.end(r, err)
+				if err == nil {
 					r.fresh.renewed = wanted
 				}
 			})

@@ -86,7 +86,8 @@ func (r *runner) forward() {
 		if o.target.Partition.Hidden() { // only the records for a deleted feed get here
 			o.confirmed = end
 		}
-		if o.confirmed = max(o.confirmed, start); o.confirmed < end && o.delivery.begin(r) {
+		o.confirmed = max(o.confirmed, start)
+		if o.confirmed < end && o.delivery.begin(r) {
 			r.deliver(o, end)
 		}
 		if below := min(o.confirmed, end); below > start {
@@ -109,7 +110,13 @@ func (r *runner) propose(a *attempt, cmd jobstate.TaskCommand) {
 
 // deliver sends the next records of an outbox, which ends at the given offset.
 func (r *runner) deliver(o *outbox, end record.Offset) {
-	d := &jobstate.Deliver{Sender: r.key, Outbox: r.rt.broker.Jobs.OutboxName(r.home, o.partition.ID()), From: o.confirmed, Target: o.target, BodyBytes: -1}
+	d := &jobstate.Deliver{
+		Sender:    r.key,
+		Outbox:    r.rt.broker.Jobs.OutboxName(r.home, o.partition.ID()),
+		From:      o.confirmed,
+		Target:    o.target,
+		BodyBytes: -1,
+	}
 	buffers := deliveryBufferPool.Get().(*deliveryBuffers)
 	defer deliveryBufferPool.Put(buffers)
 	sink, err := r.sinkOf(o)
@@ -179,7 +186,8 @@ func (r *runner) refused(o *outbox, err error) {
 		return
 	}
 	o.delivery.notBefore = r.now + errorDelay
-	if r.fail(err); !o.warned {
+	r.fail(err)
+	if !o.warned {
 		o.warned = true
 		r.rt.opts.Logger.Warn("the output of a job cannot be delivered, and is kept", "job", r.key.Job, "error", err)
 	}
@@ -203,7 +211,8 @@ func (r *runner) fill(d *jobstate.Deliver, o *outbox, sink *shard.Partition, end
 		if malformed != nil || size > len(rest) {
 			break
 		}
-		if err = r.addBatch(d, o, sink, rest[:size]); err != nil || d.Batches.Records >= o.limit {
+		err = r.addBatch(d, o, sink, rest[:size])
+		if err != nil || d.Batches.Records >= o.limit {
 			break
 		}
 		rest = rest[size:]

@@ -122,7 +122,8 @@ func (in *Input) Advance(n int) {
 	if n == 0 {
 		return
 	}
-	if in.head += n; in.head == len(in.records) {
+	in.head += n
+	if in.head == len(in.records) {
 		in.moveTo(in.readTo)
 	} else {
 		in.moveTo(in.records[in.head].Offset)
@@ -165,7 +166,8 @@ func (in *Input) Lost() int64 { return in.lost }
 // since the last call, or 0. It also returns delete.retention.ms. Both are 0 if the topic is not compacted.
 func (in *Input) TakeCompaction() (below record.Offset, tombstoneAge int64) {
 	t := in.partition.Topic()
-	if below, in.gapEnd = in.gapEnd, 0; t == nil || !t.Settings.Compact {
+	below, in.gapEnd = in.gapEnd, 0
+	if t == nil || !t.Settings.Compact {
 		return 0, 0
 	}
 	if below > 0 && in.foreign == nil && in.partition.LastReplica().CompactedBelow() >= below {
@@ -183,7 +185,8 @@ func (in *Input) SeekTo(offset record.Offset) {
 }
 
 func (in *Input) moveTo(offset record.Offset) {
-	if in.next = offset; in.env != nil && !in.free {
+	in.next = offset
+	if in.env != nil && !in.free {
 		in.env.touch()
 	}
 }
@@ -219,7 +222,8 @@ func (in *Input) read() error {
 		r.retrySoon()
 		return ErrNotYet
 	default: // markers, aborted records or a gap
-		if in.moveTo(in.readTo); in.next < end {
+		in.moveTo(in.readTo)
+		if in.next < end {
 			r.again = true
 			return ErrNotYet
 		}
@@ -297,7 +301,8 @@ func (in *Input) keep(read *shard.Result, aborted []topic.Aborted) error {
 
 // beginBatch moves the cursor to the start of a loaded batch, or past the last one.
 func (in *Input) beginBatch(i int) {
-	if in.decoding, in.cursor = i, (record.Cursor{}); i >= len(in.batches) || in.batches[i].damaged {
+	in.decoding, in.cursor = i, record.Cursor{}
+	if i >= len(in.batches) || in.batches[i].damaged {
 		return
 	}
 	b, start := &in.batches[i], 0

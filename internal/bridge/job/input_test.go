@@ -23,7 +23,8 @@ func TestDecodeInParts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if h.BaseOffset = in.loadedTo; i == malformed {
+			h.BaseOffset = in.loadedTo
+			if i == malformed {
 				batch = batch[:len(batch)-1]
 			}
 			in.data = append(in.data, batch[record.HeaderSize:]...)

@@ -125,7 +125,8 @@ func TestEachResultOnceAcrossCrashes(t *testing.T) {
 			lag += task.Lag + task.Unread() + task.Undelivered()
 		}
 	})
-	if r.Settle(); counted != int64(len(r.sent)) || lag != 0 {
+	r.Settle()
+	if counted != int64(len(r.sent)) || lag != 0 {
 		t.Errorf("the status counts %d of %d records, with a lag of %d", counted, len(r.sent), lag)
 	}
 }
@@ -149,7 +150,8 @@ func TestSourcesInOtherShards(t *testing.T) {
 	}
 	lag := int64(-1)
 	r.rt.Status(r.id, func(s *job.Status, _ error) { lag = s.Tasks[3].Lag + s.Tasks[4].Lag })
-	if r.Settle(); lag != 0 {
+	r.Settle()
+	if lag != 0 {
 		t.Errorf("the lag is %d", lag)
 	}
 }
@@ -163,7 +165,8 @@ func TestPauseAndNewPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.feed(2, 10)
-	if r.wantFailure("is paused"); len(r.values("out")) != 10 {
+	r.wantFailure("is paused")
+	if len(r.values("out")) != 10 {
 		t.Error("a paused job has written")
 	}
 	r.change(&jobstate.SetPaused{ID: r.id})
@@ -195,7 +198,8 @@ func TestFullQueueAndDeletion(t *testing.T) {
 	})
 	r.feed(0, 50)
 	err := r.flush()
-	if blocked, ok := errors.AsType[*job.BlockedError](err); !ok || !blocked.Full || len(r.values("small")) != 5 || len(r.values("out")) != 50 {
+	blocked, ok := errors.AsType[*job.BlockedError](err)
+	if !ok || !blocked.Full || len(r.values("small")) != 5 || len(r.values("out")) != 50 {
 		t.Fatalf("%d records in the queue and %d in the topic; flush: %v", len(r.values("small")), len(r.values("out")), err)
 	}
 	tasks := func() (n int) {
@@ -205,7 +209,8 @@ func TestFullQueueAndDeletion(t *testing.T) {
 		}
 		return n
 	}
-	if r.change(&jobstate.Delete{ID: r.id}); tasks() == 0 {
+	r.change(&jobstate.Delete{ID: r.id})
+	if tasks() == 0 {
 		t.Error("undelivered output was dropped with its job")
 	}
 	if err := r.Delete("small"); err != nil || tasks() != 0 {
@@ -240,7 +245,8 @@ func TestRelationsChangeWithTheirJob(t *testing.T) {
 func TestSinkBesideItsSource(t *testing.T) {
 	r := newRig(t, nil)
 	out := r.Metadata.Topic("out")
-	r.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "beside", Partitions: 4, Replication: -1, Beside: out}}, false, func([]metadata.TopicResult) {})
+	r.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "beside", Partitions: 4, Replication: -1, Beside: out}},
+		false, func([]metadata.TopicResult) {})
 	r.Settle()
 	for i, p := range r.Metadata.Topic("beside").Partitions {
 		if want := out.Partitions[i%3].Shard(); p.Shard() != want {
@@ -269,7 +275,10 @@ func (r *rig) abort(p *shard.Partition, id string) {
 	err = errors.Join(err, malformed, r.Ask(func(done func(error)) {
 		p.AppendIn(&shard.Append{Batch: batch, Done: func(a *shard.Append) { done(a.Err) }}, id)
 	}), r.Ask(func(done func(error)) {
-		r.Groups.EndTransaction(&txn.End{ID: id, Producer: producer.Producer, Epoch: producer.Epoch, Bumps: true}, func(_ txn.Reply, err error) { done(err) })
+		r.Groups.EndTransaction(
+			&txn.End{ID: id, Producer: producer.Producer, Epoch: producer.Epoch, Bumps: true},
+			func(_ txn.Reply, err error) { done(err) },
+		)
 	}))
 	if err != nil {
 		r.t.Fatal(err)

@@ -107,7 +107,8 @@ func (rt *Runtime) beginMemory(r *runner) {
 // endMemory publishes the outcome of a turn, and lets waiting runners use the room. mu is held.
 func (rt *Runtime) endMemory(r *runner) {
 	p, m := &rt.pool, &r.memory
-	if r.share.held = m.held; m.granted {
+	r.share.held = m.held
+	if m.granted {
 		r.share.granted = false
 		p.granted--
 	}
@@ -125,7 +126,8 @@ func (rt *Runtime) grantStep() {
 	p := &rt.pool
 	r := p.waiting[0]
 	p.waiting[0], p.waiting = nil, p.waiting[1:]
-	if r.share.waiting = false; !r.removed {
+	r.share.waiting = false
+	if !r.removed {
 		r.share.granted, p.moved = true, true
 		p.granted++
 		rt.schedule(r)
@@ -146,7 +148,8 @@ func (rt *Runtime) unstall() {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	p := &rt.pool
-	if p.timer = nil; len(p.waiting) > 0 && !p.moved && p.granted == 0 && alarm == nil {
+	p.timer = nil
+	if len(p.waiting) > 0 && !p.moved && p.granted == 0 && alarm == nil {
 		rt.scheduleIf(func(r *runner) bool { return r.share.held.Buffers > 0 && !r.share.waiting }) // the pool may have shrunk under idle tasks
 		rt.grantStep()
 	}

@@ -22,7 +22,8 @@ type hog struct {
 
 func (h *hog) Step(_ time.Time, budget job.Budget) (more bool, err error) {
 	if h.steps > 0 && !budget.Spent() {
-		if h.steps--; h.held.Buffers == 0 {
+		h.steps--
+		if h.held.Buffers == 0 {
 			h.held.Buffers, h.allocations = 1<<20, h.allocations+1
 		}
 	}
@@ -65,7 +66,9 @@ func (all hogs) start(t *testing.T, limits job.MemoryLimits, peers job.Peers) *r
 	r := &rig{t: t, Node: brokertest.Start(t, brokertest.Options{})}
 	home := r.Create("in", 1).Partitions[0].Shard()
 	for name := range all {
-		r.change(&jobstate.Create{Job: job.Job{Kind: "hog", Name: name, Owner: jobstate.Owner{Loopback: true}, Tasks: []job.TaskDefinition{{Home: home}}}})
+		r.change(&jobstate.Create{
+			Job: job.Job{Kind: "hog", Name: name, Owner: jobstate.Owner{Loopback: true}, Tasks: []job.TaskDefinition{{Home: home}}},
+		})
 	}
 	r.rt = job.Start(job.Options{
 		Broker: r.Broker, Kinds: map[string]job.Kind{"hog": all}, Clock: r.Clock, Logger: slog.New(slog.DiscardHandler),
@@ -128,8 +131,11 @@ func TestFullPoolStopsNoJob(t *testing.T) {
 
 func TestSuspension(t *testing.T) {
 	all := hogs{
-		"small": {held: job.TaskMemory{State: 1 << 20}}, "medium": {held: job.TaskMemory{State: 8 << 20}}, "large": {held: job.TaskMemory{State: 9 << 20}},
-		"mirror": {held: job.TaskMemory{Reserved: 50 << 20, Urgency: job.Urgent}}, "drain": {held: job.TaskMemory{State: 90 << 20, Urgency: job.Essential}},
+		"small":  {held: job.TaskMemory{State: 1 << 20}},
+		"medium": {held: job.TaskMemory{State: 8 << 20}},
+		"large":  {held: job.TaskMemory{State: 9 << 20}},
+		"mirror": {held: job.TaskMemory{Reserved: 50 << 20, Urgency: job.Urgent}},
+		"drain":  {held: job.TaskMemory{State: 90 << 20, Urgency: job.Essential}},
 	}
 	r := all.start(t, job.MemoryLimits{}, nil)
 	resume := func(after time.Duration, wantOpen int) {

@@ -156,7 +156,8 @@ func (o *Output) endBatch() {
 		return
 	}
 	batch, err := o.builder.Batch()
-	if o.builderBytes = max(o.builderBytes, len(batch)); err == nil {
+	o.builderBytes = max(o.builderBytes, len(batch))
+	if err == nil {
 		batch, err = o.compressed(batch)
 	}
 	o.batches = withRoom(o.batches, len(batch))

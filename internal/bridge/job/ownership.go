@@ -117,7 +117,8 @@ func (r *runner) checkDefinition(kind Kind) error {
 	} else if r.grow.begin(r) {
 		b.Metadata.ChangeJob(shard.NoClient, &jobstate.AddTasks{ID: j.ID, Existing: len(j.Tasks), Tasks: missing}, func(_ *Job, err error) {
 			r.post(func() {
-				if r.grow.end(r, err); errors.Is(err, jobstate.ErrInvalid) && r.job == j {
+				r.grow.end(r, err)
+				if errors.Is(err, jobstate.ErrInvalid) && r.job == j {
 					r.fail(fmt.Errorf("adding tasks for new partitions: %w", err))
 				}
 			})
@@ -195,7 +196,8 @@ func (r *runner) reportFailure() {
 		deposed := err == nil && claim != nil && now.Tasks[0].Epoch > claim.Epoch
 		end := func(_ *Job, err error) {
 			r.post(func() {
-				if r.report.end(r, err); deposed && r.failure == failure {
+				r.report.end(r, err)
+				if deposed && r.failure == failure {
 					r.failure = nil
 				}
 			})

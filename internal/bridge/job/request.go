@@ -119,7 +119,8 @@ func (l localAsker) ends(r EndOffsets, done func(Answer, error)) {
 			done(Answer{}, fmt.Errorf("%w: partition %d of the topic with id %d", ErrNotYet, at.Partition, at.Topic))
 			return
 		}
-		if parts[i] = t.Partitions[at.Partition]; parts[i].Shard() != r.Shard {
+		parts[i] = t.Partitions[at.Partition]
+		if parts[i].Shard() != r.Shard {
 			freshness = shard.Fresh // only r.Shard's read barrier was passed
 		}
 	}

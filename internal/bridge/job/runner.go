@@ -224,7 +224,8 @@ func (a *attempt) begin(r *runner) bool {
 
 // end records the outcome of the operation.
 func (a *attempt) end(r *runner, err error) {
-	if a.busy = false; err == nil {
+	a.busy = false
+	if err == nil {
 		a.delay = 0
 		return
 	}

@@ -98,7 +98,8 @@ func (r *runner) closeStandby() {
 
 // setTimer moves a deadline forward to at. The deadline 0 means none.
 func setTimer(deadline *time.Duration, at time.Duration) {
-	if at = max(at, 1); *deadline == 0 || at < *deadline {
+	at = max(at, 1)
+	if *deadline == 0 || at < *deadline {
 		*deadline = at
 	}
 }

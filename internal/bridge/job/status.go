@@ -55,7 +55,8 @@ func (rt *Runtime) askStatus(s *Status, r TaskStatuses, done func()) {
 		ends := EndOffsets{Shard: r.Shard}
 		for i, task := range r.Tasks {
 			t := &s.Tasks[task]
-			if t.Err, t.Lag, t.Progress = err, -1, (&jobstate.Progress{Key: jobstate.Key{Job: r.Job, Task: task}}); err == nil {
+			t.Err, t.Lag, t.Progress = err, -1, &jobstate.Progress{Key: jobstate.Key{Job: r.Job, Task: task}}
+			if err == nil {
 				t.TaskStatus = a.Tasks[i]
 			}
 			ends.Partitions = append(ends.Partitions, s.Job.Tasks[task].Sources...)

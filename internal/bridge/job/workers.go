@@ -24,7 +24,8 @@ func (rt *Runtime) schedule(r *runner) {
 	if rt.closed.Load() || r.removed || r.wanted {
 		return
 	}
-	if r.wanted = true; r.inTurn {
+	r.wanted = true
+	if r.inTurn {
 		return // endTurn queues it
 	}
 	rt.enqueue(r)
@@ -87,7 +88,8 @@ func (rt *Runtime) beginTurn(borrower bool) (*runner, []func()) {
 	}
 	q := rt.ready[0]
 	r := q.runners[0]
-	if rt.ready, q.runners = rt.ready[1:], q.runners[1:]; len(q.runners) > 0 {
+	rt.ready, q.runners = rt.ready[1:], q.runners[1:]
+	if len(q.runners) > 0 {
 		rt.ready = append(rt.ready, q)
 	} else {
 		delete(rt.queues, r.key.Job)

@@ -76,10 +76,12 @@ func TestFleet(t *testing.T) {
 func TestFailureOutlastsRetries(t *testing.T) {
 	r := newRunner(t.Context())
 	r.Report(Terminated, "refused")
-	if r.Report(Starting, ""); r.Status().Failure != "refused" {
+	r.Report(Starting, "")
+	if r.Status().Failure != "refused" {
 		t.Errorf("while it retries: %+v", r.Status())
 	}
-	if r.Report(Running, ""); r.Status().Failure != "" {
+	r.Report(Running, "")
+	if r.Status().Failure != "" {
 		t.Errorf("once it runs: %+v", r.Status())
 	}
 }

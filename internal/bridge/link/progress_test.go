@@ -34,7 +34,8 @@ func TestTally(t *testing.T) {
 			}
 			counted += want
 		}
-		if counted += y.answer(sent, true); counted != sent || len(y.above) != 0 {
+		counted += y.answer(sent, true)
+		if counted != sent || len(y.above) != 0 {
 			t.Fatalf("seed %d: %d of %d counted, %d kept", seed, counted, sent, len(y.above))
 		}
 	}
@@ -67,7 +68,8 @@ func TestProgress(t *testing.T) {
 	}
 
 	p = newProgress(Unlimited, &total)
-	if p.fail(); p.take() || p.wait() {
+	p.fail()
+	if p.take() || p.wait() {
 		t.Error("after a failure there may be none")
 	}
 }

@@ -85,7 +85,8 @@ func (d *Dialer) connect(ctx context.Context, u *client.URI, name string) (*clie
 func (e End) EnsureQueue(m wire.QueueDeclare) (waiting uint32, err error) {
 	look, ok := m, wire.QueueDeclareOk{}
 	look.Passive = true
-	if err = e.Call(&look, &ok); m.Passive || !NotFound(err) {
+	err = e.Call(&look, &ok)
+	if m.Passive || !NotFound(err) {
 		return ok.MessageCount, err
 	}
 	if err = e.Reopen(); err != nil {
@@ -307,13 +308,15 @@ func (s *Session) settleAll() error {
 		switch id {
 		case wire.IDBasicAck:
 			var m wire.BasicAck
-			if err = m.Parse(args); err == nil {
+			err = m.Parse(args)
+			if err == nil {
 				moved += answered.answer(m.DeliveryTag, m.Multiple)
 				out = m.Append(out, client.Channel)
 			}
 		case wire.IDBasicNack:
 			var m wire.BasicNack
-			if err = wire.Parse(&m, args); err == nil {
+			err = wire.Parse(&m, args)
+			if err == nil {
 				refused += answered.answer(m.DeliveryTag, m.Multiple)
 				m.Requeue = true
 				out = m.Append(out, client.Channel)

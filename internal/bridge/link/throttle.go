@@ -24,7 +24,8 @@ func (s *Session) holdBack(ctx context.Context, flush func()) {
 	}
 	if s.pause() {
 		flush()
-		if sleep(ctx, refusedPause); t != nil {
+		sleep(ctx, refusedPause)
+		if t != nil {
 			t.Start()
 		}
 	}

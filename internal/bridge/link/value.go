@@ -105,7 +105,8 @@ func Seconds(to *time.Duration, v any) error {
 // Boolean parses a boolean.
 func Boolean(to *bool, v any) error {
 	var ok bool
-	if *to, ok = v.(bool); !ok {
+	*to, ok = v.(bool)
+	if !ok {
 		return Actually("boolean", v)
 	}
 	return nil
@@ -114,7 +115,8 @@ func Boolean(to *bool, v any) error {
 // Text parses a string that must fit an AMQP short string.
 func Text(to *string, v any) error {
 	var ok bool
-	if *to, ok = v.(string); !ok || len(*to) > math.MaxUint8 {
+	*to, ok = v.(string)
+	if !ok || len(*to) > math.MaxUint8 {
 		return Actually("a text of at most 255 bytes", v)
 	}
 	return nil
@@ -123,7 +125,8 @@ func Text(to *string, v any) error {
 // OneOf parses a string that must be one of words.
 func OneOf[T ~string](to *T, v any, words ...T) error {
 	word, _ := v.(string)
-	if *to = T(word); slices.Contains(words, *to) {
+	*to = T(word)
+	if slices.Contains(words, *to) {
 		return nil
 	}
 	list := make([]string, len(words))

@@ -196,7 +196,8 @@ func (c *controller) readPositions(r *round) {
 // list reads the source's topics. Each round does so, since a new partition may hold output.
 func (c *controller) list(r *round) {
 	c.source.Topics(nil, then(c.task, func(listed []source.Topic, err error) {
-		if r.listed = listed; err == nil {
+		r.listed = listed
+		if err == nil {
 			c.report.outcome(listing, nil)
 			c.measure(r)
 			return
@@ -294,7 +295,8 @@ func (c *controller) commit() {
 
 // commitThen is commit, and runs f once the report is durable.
 func (c *controller) commitThen(f func()) {
-	if c.commit(); c.env.Settled() {
+	c.commit()
+	if c.env.Settled() {
 		f()
 		return
 	}

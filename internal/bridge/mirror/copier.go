@@ -72,7 +72,8 @@ func (c *copier) Step(time.Time, job.Budget) (more bool, err error) {
 	if c.begin() {
 		c.selectPartitions()
 	}
-	if c.runPosted(); c.fenced {
+	c.runPosted()
+	if c.fenced {
 		return false, job.ErrReopen
 	}
 	if len(c.partitions) == 0 {
@@ -148,7 +149,8 @@ func (c *copier) load() {
 			}
 			own := &positions[2*i]
 			p.loaded, p.logStart, p.end, p.from, p.lastEpoch = true, own.LogStart, own.End, own.End, own.SourceEpoch
-			if p.lastTimestamp = own.LastTimestamp; p.end == 0 {
+			p.lastTimestamp = own.LastTimestamp
+			if p.end == 0 {
 				p.from, p.lastEpoch = positions[2*i+1].Stable, source.NoEpoch
 			}
 		}
@@ -162,7 +164,8 @@ func (c *copier) predecessor(p *partition) *shard.Partition {
 		if n := p.topic.Note.Save; n > 1 {
 			name = divergedName(name, n-1)
 		}
-		if t := c.broker.Metadata.TopicOf(p.topic.Tenant, name); t != nil && t.Mirror.Job == p.topic.Mirror.Job && int(p.Number()) < len(t.Partitions) {
+		t := c.broker.Metadata.TopicOf(p.topic.Tenant, name)
+		if t != nil && t.Mirror.Job == p.topic.Mirror.Job && int(p.Number()) < len(t.Partitions) {
 			return t.Partitions[p.Number()]
 		}
 	}
@@ -212,14 +215,16 @@ var (
 func (c *copier) place(p *partition, t *source.Topic) {
 	now := c.env.Mono()
 	if t == nil {
-		if p.missingSince = cmp.Or(p.missingSince, now); now-p.missingSince >= missingTime {
+		p.missingSince = cmp.Or(p.missingSince, now)
+		if now-p.missingSince >= missingTime {
 			c.lose(p, errDeleted)
 		} else {
 			p.failed(now, errDeleted)
 		}
 		return
 	}
-	switch p.missingSince = 0; {
+	p.missingSince = 0
+	switch {
 	case t.Err != nil:
 		p.failed(now, t.Err)
 	case p.topic.recreated(t):
@@ -236,7 +241,8 @@ func (c *copier) place(p *partition, t *source.Topic) {
 func (c *copier) stopAtGap(p *partition, reason error) {
 	p.busy = true
 	c.broker.Mirrors.Positions([]*shard.Partition{p.Partition}, then(c.task, func(here []mirrors.Position, err error) {
-		switch p.busy = false; {
+		p.busy = false
+		switch {
 		case err != nil:
 			p.failed(c.env.Mono(), err)
 		case here[0].End > p.end:

@@ -93,7 +93,8 @@ func (c *copier) admit(r *response) bool {
 		c.memory = c.kind.Budget.Open("mirror "+c.env.Job.Name, nil, func() { c.post(func() { c.fenced = true }) })
 	}
 	// The batches exist in the response and in their commands.
-	if r.memory = c.memory.Requests.NewReservation(); !r.memory.Try(2 * min(r.size, minFetchBytes)) {
+	r.memory = c.memory.Requests.NewReservation()
+	if !r.memory.Try(2 * min(r.size, minFetchBytes)) {
 		c.env.WakeAfter(firstRetryDelay)
 		return false
 	}
@@ -153,12 +154,14 @@ func (c *copier) received(r *response, results []source.Fetched) {
 		if f.Err == nil {
 			p.seenAt = c.env.Mono()
 		}
-		if p.busy = false; p.loaded && !p.dropped && (p.compared || !c.compareLast(p, f)) {
+		p.busy = false
+		if p.loaded && !p.dropped && (p.compared || !c.compareLast(p, f)) {
 			c.take(r, p, f)
 		}
 	}
 	l := r.leader
-	switch l.fetching = false; {
+	l.fetching = false
+	switch {
 	case behind && bytes > 0:
 		l.size = min(4*l.size, maxFetchBytes)
 	case bytes < l.size/4:
@@ -178,7 +181,8 @@ func (c *copier) received(r *response, results []source.Fetched) {
 }
 
 func (c *copier) release(r *response) {
-	if r.pending--; r.pending == 0 {
+	r.pending--
+	if r.pending == 0 {
 		r.leader.responses--
 		c.fetchedBytes -= r.memory.Size()
 		r.memory.Release()
@@ -193,7 +197,8 @@ func (c *copier) take(r *response, p *partition, f *source.Fetched) {
 		c.appendBatches(r, p, f)
 	case errors.Is(f.Err, source.ErrRemoved) && (note.AcceptGaps || p.end == 0 && (!note.Synced || note.Whole)):
 		if p.end > 0 {
-			c.log().Warn("a mirror skips records that its source has removed", "topic", p.topic.Name, "partition", p.Number(), "from", p.from, "to", f.Start)
+			c.log().Warn("a mirror skips records that its source has removed",
+				"topic", p.topic.Name, "partition", p.Number(), "from", p.from, "to", f.Start)
 		}
 		p.from, p.lastEpoch = f.Start, source.NoEpoch
 	case errors.Is(f.Err, source.ErrRemoved):
@@ -228,7 +233,8 @@ func (c *copier) appendBatches(r *response, p *partition, f *source.Fetched) {
 	}
 	err := record.Walk(f.Batches, func(batch []byte, h record.Header) error {
 		if h.BaseOffset < a.End {
-			return fmt.Errorf("%w: its batch at offsets %d to %d overlaps the copy, which ends at %d", source.ErrTruncated, h.BaseOffset, h.LastOffset(), a.End)
+			return fmt.Errorf("%w: its batch at offsets %d to %d overlaps the copy, which ends at %d",
+				source.ErrTruncated, h.BaseOffset, h.LastOffset(), a.End)
 		}
 		if size > 0 && size+len(batch) > mirrors.MaxBytes {
 			flush()

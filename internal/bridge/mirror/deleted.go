@@ -33,7 +33,8 @@ func (c *copier) lose(p *partition, reason error) {
 func (c *copier) loseUnseen(p *partition, reason error) {
 	p.busy = true
 	c.broker.RedisGroups.Inspect(p.Partition, redisgroups.Selection{}, then(c.task, func(info *redisgroups.StreamInfo, err error) {
-		switch p.busy = false; {
+		p.busy = false
+		switch {
 		case err != nil:
 			p.failed(c.env.Mono(), reason)
 		case info.State.Expires != 0:

@@ -47,7 +47,8 @@ func (c *controller) startRefresh(r *refresh) bool {
 }
 
 func (c *controller) endRefresh(r *refresh, a activity, err error) {
-	if r.busy = false; err == nil {
+	r.busy = false
+	if err == nil {
 		r.done = r.tried
 	}
 	c.report.outcome(a, err)
@@ -105,7 +106,8 @@ func (c *controller) define(r *round) {
 		c.create(created, settings, func(refused []Skipped) {
 			skipped = append(refused, skipped...)
 			c.alter(kept, settings, func(altering error) {
-				if finish(cmp.Or(err, altering)); len(refused) < len(created) {
+				finish(cmp.Or(err, altering))
+				if len(refused) < len(created) {
 					c.settings = refresh{} // definitions may have waited for the new topics, as a binding for its queue
 				}
 			})
@@ -146,7 +148,8 @@ func (c *controller) readSettings(names []source.Name, done func(map[source.Name
 
 // Finished reports whether a switch of the whole mirror has opened all its topics.
 func Finished(spec *Spec, topics []Topic) bool {
-	return spec.Switch != NoSwitch && !slices.ContainsFunc(topics, func(t Topic) bool { return t.Mirror.Phase.Closed() && t.Note.DivergedFrom == "" })
+	return spec.Switch != NoSwitch &&
+		!slices.ContainsFunc(topics, func(t Topic) bool { return t.Mirror.Phase.Closed() && t.Note.DivergedFrom == "" })
 }
 
 func (c *controller) newTopics(listed []source.Topic) (created []*source.Topic, skipped []Skipped) {
@@ -294,12 +297,13 @@ func (c *controller) alter(topics []Topic, settings map[source.Name][]kafkaconfi
 			ended(nil)
 			return
 		}
-		c.broker.Metadata.AlterTopics(shard.NoClient, []metadata.AlterTopic{{UUID: t.UUID, Changes: changes}}, false, func(r []metadata.TopicResult) {
-			if r[0].Err != nil {
-				r[0].Err = fmt.Errorf("copying the settings of %q: %w", t.Name, r[0].Err)
-			}
-			ended(r[0].Err)
-		})
+		c.broker.Metadata.AlterTopics(shard.NoClient,
+			[]metadata.AlterTopic{{UUID: t.UUID, Changes: changes}}, false, func(r []metadata.TopicResult) {
+				if r[0].Err != nil {
+					r[0].Err = fmt.Errorf("copying the settings of %q: %w", t.Name, r[0].Err)
+				}
+				ended(r[0].Err)
+			})
 	}, done)
 }
 

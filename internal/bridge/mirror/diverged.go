@@ -78,7 +78,11 @@ func (k *Kind) MeasureDiverged(ctx context.Context, s *Status, chosen func(sourc
 			d.Saved.Mirror.Job = uint64(s.Job.ID)
 			found = append(found, d)
 		case t.Note.Save > 0:
-			found = append(found, Divergence{Name: at.Name, Saved: metadata.NewTopic{Name: t.Name, Partitions: int32(len(t.Partitions))}, Started: true})
+			found = append(found, Divergence{
+				Name:    at.Name,
+				Saved:   metadata.NewTopic{Name: t.Name, Partitions: int32(len(t.Partitions))},
+				Started: true,
+			})
 		}
 	}
 	return found, nil
@@ -99,7 +103,8 @@ func (k *Kind) diverged(ctx context.Context, from source.Source, t Topic, at *so
 		return d, err
 	}
 	var here []mirrors.Position
-	if e.parted = t.Topic == nil || t.parted(at); !e.parted {
+	e.parted = t.Topic == nil || t.parted(at)
+	if !e.parted {
 		here, err = broker.AwaitValueContext(ctx, func(done func([]mirrors.Position, error)) { k.Broker.Mirrors.Positions(t.Partitions, done) })
 	}
 	unverified := t.Note.Unverified
@@ -125,7 +130,9 @@ func divergedTopic(at *source.Topic, n Note) metadata.NewTopic {
 }
 
 // continues reports whether a partition of the source has the same records as its copy below the recorded end.
-func (k *Kind) continues(ctx context.Context, from source.Source, t *Topic, p source.Partition, e source.Ends, here *mirrors.Position) (likeness, error) {
+func (k *Kind) continues(
+	ctx context.Context, from source.Source, t *Topic, p source.Partition, e source.Ends, here *mirrors.Position,
+) (likeness, error) {
 	switch {
 	case e.High < here.End:
 		return different, nil

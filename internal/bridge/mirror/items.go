@@ -31,13 +31,15 @@ func (c *controller) applyItems(r *round, done func()) {
 		done()
 		return
 	}
-	if c.report.Items.HeldBy = c.holdsItems(r); c.report.Items.HeldBy != "" {
+	c.report.Items.HeldBy = c.holdsItems(r)
+	if c.report.Items.HeldBy != "" {
 		c.otherStreams = otherStreams{}
 		done()
 		return
 	}
 	c.nextItems(r, func(next *round) {
-		if c.report.Items.HeldBy = c.laggingStream; next == nil || c.wentBack() {
+		c.report.Items.HeldBy = c.laggingStream
+		if next == nil || c.wentBack() {
 			done()
 		} else {
 			c.writeItems(next, done)
@@ -47,7 +49,8 @@ func (c *controller) applyItems(r *round, done func()) {
 
 func (c *controller) writeItems(r *round, done func()) {
 	r.items(then(c.task, func(n source.ItemCounts, err error) {
-		if c.report.outcome(applyingItems, err); err == nil && !n.More {
+		c.report.outcome(applyingItems, err)
+		if err == nil && !n.More {
 			c.report.Items, c.itemsAt = ItemStatus{At: r.at, Copied: n.Total - n.Refused, Refused: n.Refused}, r.started
 		}
 		c.hurry = c.hurry || err == nil && n.More

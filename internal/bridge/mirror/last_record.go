@@ -21,7 +21,8 @@ func (p *partition) comparing() bool { return !p.compared && p.end > 0 && p.from
 
 // want returns the partition's part of the next fetch.
 func (p *partition) want() source.Want {
-	if p.compared = !p.comparing(); !p.compared {
+	p.compared = !p.comparing()
+	if !p.compared {
 		return source.Want{Partition: p.at, Offset: p.end - 1, LastEpoch: source.NoEpoch}
 	}
 	return source.Want{Partition: p.at, Offset: p.from, LastEpoch: p.lastEpoch}
@@ -58,11 +59,13 @@ func (c *copier) markUnverified(p *partition) {
 	note := p.topic.Note
 	note.Unverified, p.busy = true, true
 	p.topic.SetNote(c.broker, note, c.after(func(err error) {
-		if p.busy, p.compared = false, err == nil; err != nil {
+		p.busy, p.compared = false, err == nil
+		if err != nil {
 			p.failed(c.env.Mono(), err)
 			return
 		}
-		c.log().Warn("a mirror continues a topic whose last copied record it cannot compare with the source's", "topic", p.topic.Name, "partition", p.Number())
+		c.log().Warn("a mirror continues a topic whose last copied record it cannot compare with the source's",
+			"topic", p.topic.Name, "partition", p.Number())
 	}))
 }
 
@@ -100,7 +103,8 @@ func (l *lastRecord) mismatch() error {
 func (l *lastRecord) compare(theirs []byte, compacted bool) (found likeness) {
 	withRecord(l.offset, theirs, func(x record.Record) {
 		withRecord(l.offset, l.batch, func(y record.Record) {
-			if found = different; x.Timestamp == y.Timestamp && bytes.Equal(x.Key, y.Key) && bytes.Equal(x.Value, y.Value) {
+			found = different
+			if x.Timestamp == y.Timestamp && bytes.Equal(x.Key, y.Key) && bytes.Equal(x.Value, y.Value) {
 				found = same
 			}
 		})

@@ -65,7 +65,8 @@ func (c *controller) nextItems(latest *round, done func(*round)) {
 		done(nil)
 		return
 	}
-	if streams = followingOnly(streams); len(streams) == 0 {
+	streams = followingOnly(streams)
+	if len(streams) == 0 {
 		c.otherStreams = otherStreams{}
 		done(latest)
 		return
@@ -75,7 +76,8 @@ func (c *controller) nextItems(latest *round, done func(*round)) {
 		partitions = append(partitions, t.Partitions...)
 	}
 	c.broker.Mirrors.Positions(partitions, then(c.task, func(all []mirrors.Position, err error) {
-		if c.report.outcome(checking, err); err != nil {
+		c.report.outcome(checking, err)
+		if err != nil {
 			done(nil)
 			return
 		}
@@ -103,7 +105,8 @@ func (o *otherStreams) choose(latest *round, streams []Topic, here local) *round
 		*o = otherStreams{waitingItems: latest}
 		return oldest
 	}
-	if *o = (otherStreams{oldest, streams[lagging].Name}); !possible {
+	*o = otherStreams{oldest, streams[lagging].Name}
+	if !possible {
 		o.waitingItems = latest
 	}
 	return nil

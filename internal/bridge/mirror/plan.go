@@ -22,7 +22,8 @@ type Plan struct {
 	Groups, Rules, Subjects int
 	// HeldBack is like Status.HeldBack.
 	HeldBack []string
-	// Warnings name topics without settings and groups that may get no offsets, or say what a new definition does to the ACLs that the old one has copied.
+	// Warnings name topics without settings and groups that may get no offsets, or say what a new
+	// definition does to the ACLs that the old one has copied.
 	Warnings []string
 	// Cluster is the id for source.Address.
 	Cluster string
@@ -90,7 +91,8 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		if err == nil {
 			rules, p.HeldBack, err = sel.rules(rules, k.Broker.Metadata.Users())
 		}
-		if p.Rules = len(rules); err != nil {
+		p.Rules = len(rules)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -119,7 +121,8 @@ func (k *Kind) planGroups(ctx context.Context, from source.Source, sel selection
 	groups = slices.DeleteFunc(groups, func(g source.Group) bool {
 		return !slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return sel.topic(source.Name{Topic: o.Topic}) })
 	})
-	if p.Groups = len(groups); !warn {
+	p.Groups = len(groups)
+	if !warn {
 		return nil
 	}
 	var existing []string

@@ -40,7 +40,8 @@ type copiedGroup struct {
 // offer makes a round's positions wait for the copy.
 func (c *controller) offer(r *round) {
 	r.hasPositions = r.hasPositions && r.verified
-	if c.latest = r; c.oldest == nil && r.hasPositions {
+	c.latest = r
+	if c.oldest == nil && r.hasPositions {
 		c.oldest = r
 	}
 }
@@ -111,7 +112,8 @@ func (c *controller) applyPositions(here local, done func()) {
 		}
 	}
 	applied := func(err error) {
-		if c.report.outcome(applying, err); err == nil {
+		c.report.outcome(applying, err)
+		if err == nil {
 			c.report.OffsetsAt = r.at
 			for _, t := range topics {
 				if p := c.progress[t.ID]; p != nil {
@@ -187,7 +189,8 @@ func (c *controller) nextPositions(topics []Topic, here local) *round {
 	}
 	reached, possible := c.reached(oldest, topics, here)
 	if reached || !possible {
-		if c.oldest = nil; latestPossible {
+		c.oldest = nil
+		if latestPossible {
 			c.oldest = c.latest
 		}
 	}
@@ -217,7 +220,8 @@ func (c *controller) copyGroups(groups []source.Group, included map[record.Topic
 			continue
 		}
 		present[g.Name] = true
-		if (!last.moved || c.spec.FillGroups) && (now-last.at >= refreshRounds*c.spec.Interval() || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
+		if (!last.moved || c.spec.FillGroups) &&
+			(now-last.at >= refreshRounds*c.spec.Interval() || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
 			changed = append(changed, &group.Copy{Group: g.Name, Topics: topics})
 		}
 	}
@@ -271,7 +275,12 @@ func (c *controller) offsetsOf(g source.Group, included map[record.TopicID]bool)
 			topics = append(topics, group.CommitTopic{Topic: t.ID, Name: t.Name})
 		}
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, group.CommitPartition{Partition: o.Partition, Offset: o.Offset, Epoch: source.NoEpoch, Metadata: o.Metadata})
+		last.Partitions = append(last.Partitions, group.CommitPartition{
+			Partition: o.Partition,
+			Offset:    o.Offset,
+			Epoch:     source.NoEpoch,
+			Metadata:  o.Metadata,
+		})
 	}
 	return topics
 }

@@ -34,7 +34,9 @@ func missingText(offsets int64) string {
 
 // differences compares the topics that are being copied. It blocks. It reads this cluster first, so that nothing
 // counts as missing that the source has removed meanwhile.
-func (k *Kind) differences(ctx context.Context, from source.Source, all []Topic, listed map[source.Name]*source.Topic) (found []difference, err error) {
+func (k *Kind) differences(
+	ctx context.Context, from source.Source, all []Topic, listed map[source.Name]*source.Topic,
+) (found []difference, err error) {
 	var topics []*shard.Topic
 	var own []*shard.Partition
 	var theirs []source.Partition
@@ -247,7 +249,9 @@ func (p *preview) offsets(ctx context.Context) (lines []string, _ error) {
 	if p.Spec.Groups == "" {
 		return nil, nil
 	}
-	groups, err := broker.AwaitValueContext(ctx, func(done func([]source.Group, error)) { p.from.Offsets(p.selection.groups.MatchString, done) })
+	groups, err := broker.AwaitValueContext(ctx, func(done func([]source.Group, error)) {
+		p.from.Offsets(p.selection.groups.MatchString, done)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -265,14 +269,17 @@ func (p *preview) offsets(ctx context.Context) (lines []string, _ error) {
 		}
 	}
 	for _, id := range p.Broker.Shards() {
-		own, err := broker.AwaitValueContext(ctx, func(done func([]coordinator.GroupSurvey, error)) { p.Broker.Groups.SurveyGroups(id, "", done) })
+		own, err := broker.AwaitValueContext(ctx, func(done func([]coordinator.GroupSurvey, error)) {
+			p.Broker.Groups.SurveyGroups(id, "", done)
+		})
 		if err != nil {
 			return nil, err
 		}
 		for i := range own {
 			for _, o := range own[i].Offsets {
 				if to, ok := theirs[key{own[i].Group, o.Name, o.Partition}]; ok && to < o.Offset && follows[source.Name{Topic: o.Name}] {
-					lines = append(lines, fmt.Sprintf("group %q: goes back from offset %d to %d in partition %d of %q", own[i].Group, o.Offset, to, o.Partition, o.Name))
+					lines = append(lines, fmt.Sprintf("group %q: goes back from offset %d to %d in partition %d of %q",
+						own[i].Group, o.Offset, to, o.Partition, o.Name))
 				}
 			}
 		}

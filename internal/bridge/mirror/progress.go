@@ -73,7 +73,8 @@ func (c *controller) check() {
 	delay := c.checkDelay
 	c.inCheck, c.checkDelay = true, 0
 	finish := func(again bool) {
-		if c.inCheck = false; again && c.checkDelay == 0 {
+		c.inCheck = false
+		if again && c.checkDelay == 0 {
 			c.checkAt, c.checkDelay = c.env.Mono()+delay, min(2*delay, maxCheckDelay)
 		}
 		if !again || delay >= hurriedInterval/2 || delay >= c.spec.Interval()/4 {
@@ -81,7 +82,8 @@ func (c *controller) check() {
 		}
 	}
 	c.broker.Mirrors.Positions(partitions, then(c.task, func(all []mirrors.Position, err error) {
-		if c.report.outcome(checking, err); err != nil {
+		c.report.outcome(checking, err)
+		if err != nil {
 			finish(true)
 			return
 		}
@@ -113,20 +115,23 @@ func (c *controller) compare(t Topic, here []mirrors.Position) (behind bool) {
 		if p.goal != nil && e != nil && e.lack(here, end) == 0 {
 			r.DelayMs = (now - e.answered).Milliseconds()
 			r.CompleteAt = c.kind.Clock.Now().Add(e.asked - now).UnixMilli()
-			if p.goal, p.caughtUp, note.AcceptGaps = p.latest, true, false; e == p.latest {
+			p.goal, p.caughtUp, note.AcceptGaps = p.latest, true, false
+			if e == p.latest {
 				p.goal = nil
 			}
 		}
 	}
 	note.Synced = note.Synced || p.caughtUp && (p.owed == nil || p.owed.lack(here, stable) == 0)
 	if p.latest != nil {
-		if r.Lag = p.latest.lack(here, end); r.Lag == 0 && len(here) >= len(p.latest.high) {
+		r.Lag = p.latest.lack(here, end)
+		if r.Lag == 0 && len(here) >= len(p.latest.high) {
 			p.drainedAt = cmp.Or(p.drainedAt, now)
 		}
 	}
 	if note != t.Note {
 		t.SetNote(c.broker, note, c.after(func(err error) {
-			if c.hurry = true; !errors.Is(err, topic.ErrStale) {
+			c.hurry = true
+			if !errors.Is(err, topic.ErrStale) {
 				c.report.outcome(checking, err)
 			}
 		}))

@@ -109,7 +109,8 @@ func (r *report) topic(id record.TopicID) *topicReport {
 
 // outcome records how an activity has ended.
 func (r *report) outcome(a activity, err error) {
-	if delete(r.Problems, a); err != nil {
+	delete(r.Problems, a)
+	if err != nil {
 		r.Problems[a] = summarize(err)
 	}
 }

@@ -93,7 +93,8 @@ func ruleChanges(here, wanted []access.Rule, before map[Key]bool) (added, remove
 	}
 	for _, r := range slices.SortedFunc(slices.Values(wanted), access.Rule.Compare) {
 		key := RuleKey(r)
-		if after[key] = true; !present[key] {
+		after[key] = true
+		if !present[key] {
 			added = append(added, r)
 		}
 	}

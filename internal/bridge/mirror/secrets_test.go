@@ -21,14 +21,17 @@ func TestReferencesAreResolvedForDialOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _ = k.dial(spec); got.Password != "${env:S_A}" || !spec.StoresSecret() {
+	_, _ = k.dial(spec)
+	if got.Password != "${env:S_A}" || !spec.StoresSecret() {
 		t.Errorf("a password that an earlier release has stored becomes %q", got.Password)
 	}
 	spec.Source.TLS.Key = "${env:S_A}"
-	if spec.MarkReferences(); spec.StoresSecret() {
+	spec.MarkReferences()
+	if spec.StoresSecret() {
 		t.Errorf("the references are not recognized: %s", spec.Encode())
 	}
-	if _, _ = k.dial(spec); got.Password != "resolved" || got.TLS.Key != "resolved" || strings.Contains(string(spec.Encode()), "resolved") {
+	_, _ = k.dial(spec)
+	if got.Password != "resolved" || got.TLS.Key != "resolved" || strings.Contains(string(spec.Encode()), "resolved") {
 		t.Errorf("the source gets %+v, and the definition is %s", got, spec.Encode())
 	}
 }

@@ -124,7 +124,8 @@ func (s *Status) explainRollback(t *TopicStatus) {
 		t.WaitsFor = "the source no longer has it; accepting the rollback deletes it here"
 	case t.MissingRecords > 0 && t.copying():
 		remark := missingText(t.MissingRecords)
-		if t.WaitsFor = cmp.Or(t.WaitsFor, remark); len(s.Problems) < maxListed {
+		t.WaitsFor = cmp.Or(t.WaitsFor, remark)
+		if len(s.Problems) < maxListed {
 			s.Problems = append(s.Problems, fmt.Sprintf("%q %s", shownName(t.SourceName()), remark))
 		}
 	}
@@ -132,7 +133,8 @@ func (s *Status) explainRollback(t *TopicStatus) {
 
 // explainDeletions adds the problem of a stream whose deletions are not all copied.
 func (s *Status) explainDeletions(t *TopicStatus) {
-	if t.KeepsDeleted = slices.Contains(s.Uncopied.Deletions, t.Mirror.Source); t.KeepsDeleted && len(s.Problems) < maxListed {
+	t.KeepsDeleted = slices.Contains(s.Uncopied.Deletions, t.Mirror.Source)
+	if t.KeepsDeleted && len(s.Problems) < maxListed {
 		s.Problems = append(s.Problems, fmt.Sprintf("%q may keep entries that the source has deleted, because only the first %d deletions "+
 			"of a partition are copied: trim it at the source", shownName(t.SourceName()), topic.MaxCopiedHoles))
 	}

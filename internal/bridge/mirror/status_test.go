@@ -13,7 +13,8 @@ func TestUncopiedDeletionsAreAProblem(t *testing.T) {
 	s := &Status{Uncopied: boundedUncopied(source.Uncopied{Deletions: []string{"0b"}})}
 	for name, id := range map[string]string{"few": "0a", "many": "0b"} {
 		status := TopicStatus{Topic: Topic{Topic: &shard.Topic{Tenant: "/", Name: name, Mirror: topic.Mirror{Source: id}}}}
-		if s.explainDeletions(&status); status.KeepsDeleted != (name == "many") {
+		s.explainDeletions(&status)
+		if status.KeepsDeleted != (name == "many") {
 			t.Errorf("KeepsDeleted of %q is %t", name, status.KeepsDeleted)
 		}
 	}

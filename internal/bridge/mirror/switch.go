@@ -68,8 +68,10 @@ func (c *controller) openDrained(here local, done func()) {
 	var drained []Topic
 	for _, t := range c.topics {
 		r := c.report.topic(t.ID)
-		if r.Waiting = none; c.promoting(t) {
-			if r.Waiting = c.obstacle(t); r.Waiting == none {
+		r.Waiting = none
+		if c.promoting(t) {
+			r.Waiting = c.obstacle(t)
+			if r.Waiting == none {
 				drained = append(drained, t)
 			}
 		} else if c.holdsPositions(t, here[t.ID]) {

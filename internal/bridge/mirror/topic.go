@@ -112,7 +112,8 @@ func (t Topic) takesPositions() bool {
 
 // compacted reports whether the source's topic may be compacted.
 func (t Topic) compacted() bool {
-	return t.Note.UnknownSettings || slices.ContainsFunc(t.Config, func(c topic.Config) bool { return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact") })
+	return t.Note.UnknownSettings ||
+		slices.ContainsFunc(t.Config, func(c topic.Config) bool { return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact") })
 }
 
 // change proposes a change of the topic's mirror state.

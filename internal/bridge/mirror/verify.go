@@ -236,7 +236,8 @@ func (k *Kind) compareSome(ctx context.Context, from source.Source, all []*compa
 		if err != nil {
 			return nil, x.failure(err)
 		}
-		if advanced = advanced || finished || x.want != wants[i]; !finished {
+		advanced = advanced || finished || x.want != wants[i]
+		if !finished {
 			left = append(left, x)
 		}
 	}

@@ -53,7 +53,8 @@ func (r Resolver) Expand(text string) (expanded string, secrets []string, err er
 	expanded = reference.ReplaceAllStringFunc(text, func(found string) string {
 		parts := reference.FindStringSubmatch(found)
 		secret, failure := r.lookUp(parts[1], parts[2])
-		if secrets = append(secrets, secret); failure != nil && err == nil {
+		secrets = append(secrets, secret)
+		if failure != nil && err == nil {
 			err = fmt.Errorf("%s: %w", found, failure)
 		}
 		return secret

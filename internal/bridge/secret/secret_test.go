@@ -33,9 +33,15 @@ func TestPassword(t *testing.T) {
 		}
 	}
 	for ref, want := range map[string]string{
-		"${env:OTHER}": `prefix, which is "LINK_"`, "${env:LINK_B}": "no such variable",
-		"${file:" + outside + ":key}": "not in the server's folder", "${directory:..:other}": "not in the server's folder", "${file:link:key}": "in folder",
-		"${file:db:absent}": "no such key", "${file:db:empty}": "is empty", "${file:db}": "a reference is", "${directory:.:large}": "more than",
+		"${env:OTHER}":                `prefix, which is "LINK_"`,
+		"${env:LINK_B}":               "no such variable",
+		"${file:" + outside + ":key}": "not in the server's folder",
+		"${directory:..:other}":       "not in the server's folder",
+		"${file:link:key}":            "in folder",
+		"${file:db:absent}":           "no such key",
+		"${file:db:empty}":            "is empty",
+		"${file:db}":                  "a reference is",
+		"${directory:.:large}":        "more than",
 	} {
 		if got, err := r.Password(ref); got != "" || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s is %q, %v; want the error %q", ref, got, err, want)

@@ -28,20 +28,30 @@ func TestParse(t *testing.T) {
 			Config{
 				Source: Source{Exchange: "x", Key: "k", Consumer: field.Table(nil).AppendInt("x-priority", 5), Prefetch: 7, Count: QueueLength},
 				Destination: Destination{
-					Queue: text("d"), Arguments: field.Table(nil).AppendString("x-queue-type", "quorum"), Predeclared: true, ForwardHeaders: true, Timestamp: true,
-					Properties: field.Properties{Flags: field.HasDeliveryMode | field.HasType, DeliveryMode: 2, Type: []byte("t")},
+					Queue:          text("d"),
+					Arguments:      field.Table(nil).AppendString("x-queue-type", "quorum"),
+					Predeclared:    true,
+					ForwardHeaders: true,
+					Timestamp:      true,
+					Properties:     field.Properties{Flags: field.HasDeliveryMode | field.HasType, DeliveryMode: 2, Type: []byte("t")},
 				},
 				Ack: link.OnPublish, Delay: 500 * time.Millisecond,
 			},
 		},
 		{"the old names", uris + `"src-queue":"q","prefetch-count":9,"delete-after":5,"add-forward-headers":true,"add-timestamp-header":true,"publish-properties":[]`, Config{
-			Source: Source{Queue: "q", Prefetch: 9, Count: 5}, Destination: Destination{ForwardHeaders: true, Timestamp: true}, Ack: link.OnConfirm, Delay: 5 * time.Second,
+			Source:      Source{Queue: "q", Prefetch: 9, Count: 5},
+			Destination: Destination{ForwardHeaders: true, Timestamp: true},
+			Ack:         link.OnConfirm,
+			Delay:       5 * time.Second,
 		}},
 		{"the new names count", uris + `"src-queue":"q","src-prefetch-count":1,"prefetch-count":9,"src-delete-after":"never","delete-after":5`, Config{
 			Source: Source{Queue: "q", Prefetch: 1, Count: Never}, Ack: link.OnConfirm, Delay: 5 * time.Second,
 		}},
 		{"an exchange that is empty is one", uris + `"src-queue":"q","dest-exchange":"","dest-exchange-key":"k","src-prefetch-count":100000`, Config{
-			Source: Source{Queue: "q", Prefetch: 65535, Count: Never}, Destination: Destination{Exchange: text(""), Key: text("k")}, Ack: link.OnConfirm, Delay: 5 * time.Second,
+			Source:      Source{Queue: "q", Prefetch: 65535, Count: Never},
+			Destination: Destination{Exchange: text(""), Key: text("k")},
+			Ack:         link.OnConfirm,
+			Delay:       5 * time.Second,
 		}},
 	} {
 		got, err := Parse("name", []byte("{"+c.value+"}"))

@@ -28,7 +28,8 @@ func published(t *testing.T, value string, headers field.Table) (wire.BasicPubli
 	var got field.Properties
 	method, n, _, _ := wire.ParseFrame(b, 0)
 	header, _, _, _ := wire.ParseFrame(b[n:], 0)
-	if _, args, _ := wire.SplitMethod(method.Payload); m.Parse(args) != nil || h.Parse(header.Payload) != nil || got.Parse(h.Properties) != nil || h.Size != 4 {
+	_, args, _ := wire.SplitMethod(method.Payload)
+	if m.Parse(args) != nil || h.Parse(header.Payload) != nil || got.Parse(h.Properties) != nil || h.Size != 4 {
 		t.Fatalf("%q", b)
 	}
 	return m, got

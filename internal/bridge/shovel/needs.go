@@ -13,7 +13,8 @@ func (from *Source) Needs(vhost string, exists func(queue string) bool) []access
 	if from.Exchange != "" {
 		return []access.Right{{Action: access.Consume, Resource: access.Resource{Tenant: vhost, Type: access.Exchange, Name: from.Exchange}}}
 	}
-	return queueNeeds(access.Consume, access.Resource{Tenant: vhost, Type: access.Topic, Name: from.Queue}, from.Arguments, from.Predeclared, exists)
+	return queueNeeds(access.Consume, access.Resource{Tenant: vhost, Type: access.Topic, Name: from.Queue},
+		from.Arguments, from.Predeclared, exists)
 }
 
 // Needs is Source.Needs for the destination. It returns nil if there is neither a queue nor an exchange: each message
@@ -21,7 +22,8 @@ func (from *Source) Needs(vhost string, exists func(queue string) bool) []access
 func (to *Destination) Needs(vhost string, exists func(queue string) bool) []access.Right {
 	switch {
 	case to.Queue != nil:
-		return queueNeeds(access.Produce, access.Resource{Tenant: vhost, Type: access.Topic, Name: *to.Queue}, to.Arguments, to.Predeclared, exists)
+		return queueNeeds(access.Produce, access.Resource{Tenant: vhost, Type: access.Topic, Name: *to.Queue},
+			to.Arguments, to.Predeclared, exists)
 	case to.Exchange != nil:
 		return []access.Right{access.PublishTo(vhost, *to.Exchange, to.Key)}
 	}
@@ -29,7 +31,9 @@ func (to *Destination) Needs(vhost string, exists func(queue string) bool) []acc
 }
 
 // queueNeeds returns the rights to use a queue, and to declare it whenever it is missing.
-func queueNeeds(use access.Action, queue access.Resource, arguments field.Table, predeclared bool, exists func(string) bool) []access.Right {
+func queueNeeds(
+	use access.Action, queue access.Resource, arguments field.Table, predeclared bool, exists func(string) bool,
+) []access.Right {
 	needs := []access.Right{{Action: use, Resource: queue}}
 	if predeclared {
 		return needs

@@ -35,7 +35,12 @@ type shovel struct {
 func newShovel(o *Options, k metadata.ParameterKey, value string, r *link.Runner) *shovel {
 	vhost := route.TenantName(k.Tenant)
 	return &shovel{
-		Runner: r, opts: o, log: o.Logger.With("shovel", k.Name, "vhost", vhost), key: k, value: value, status: Status{Vhost: vhost, Name: k.Name},
+		Runner: r,
+		opts:   o,
+		log:    o.Logger.With("shovel", k.Name, "vhost", vhost),
+		key:    k,
+		value:  value,
+		status: Status{Vhost: vhost, Name: k.Name},
 	}
 }
 
@@ -84,7 +89,8 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 	}
 	defer s.Abort()
 	s.Ack, s.Moved, s.Blocked = config.Ack, &sh.moved, sh.ReportBlocked
-	if s.Limit, err = config.prepare(s, count); err != nil || s.Limit == 0 {
+	s.Limit, err = config.prepare(s, count)
+	if err != nil || s.Limit == 0 {
 		return 0, err
 	}
 	p := newPublisher(&config.Destination, s.Dest.FrameMax(), sh.hop(config, s.Source.URI, s.Dest.URI))

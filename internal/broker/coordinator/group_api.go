@@ -28,7 +28,8 @@ func (co *Coordinator) GroupSettings() group.Settings { return co.settings }
 // ErrUnknownFate, ErrBusy, ErrClosed.
 func (co *Coordinator) JoinGroup(j *group.Join, done func(group.JoinReply)) *GroupWait {
 	reply := func(r group.Reply) { done(r.Join) }
-	if j.New = j.Member == ""; j.New {
+	j.New = j.Member == ""
+	if j.New {
 		id, err := co.newMemberID(cmp.Or(j.Instance, j.ClientID))
 		if err != nil {
 			reply(errorReply(err))

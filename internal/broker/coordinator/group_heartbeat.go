@@ -57,7 +57,8 @@ type heartbeat struct {
 func (b *heartbeat) fail(err error) { b.done(group.HeartbeatReply{Err: err}) }
 
 func (b *heartbeat) begin(g *groups) {
-	if b.g, b.owned = g, b.h.Owned; b.owned == nil {
+	b.g, b.owned = g, b.h.Owned
+	if b.owned == nil {
 		b.owned = g.state.Held(b.h.Group, b.h.Member)
 	}
 	if b.h.Epoch == group.JoinEpoch {

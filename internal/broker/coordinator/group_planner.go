@@ -70,7 +70,8 @@ func (p *planner) due() bool {
 // await calls done after the next assignor run; a run that is already in progress does not
 // count. On success done runs on the shard's loop.
 func (p *planner) await(done func(error)) {
-	if p.waiting = append(p.waiting, done); !p.running {
+	p.waiting = append(p.waiting, done)
+	if !p.running {
 		p.run()
 	}
 }

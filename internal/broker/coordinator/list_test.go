@@ -53,7 +53,8 @@ func TestListYields(t *testing.T) {
 			s.leads = rounds != c.lost
 			next := s.posted[0]
 			s.posted = s.posted[1:]
-			if next(); s.leads {
+			next()
+			if s.leads {
 				rounds++
 			}
 		}

@@ -78,7 +78,8 @@ func (g *groups) logMissed(m group.Missed, end record.Offset) {
 
 func (g *groups) checkLater(c remoteCommit) {
 	w := &g.missed
-	switch w.remote = append(w.remote, c); len(w.remote) {
+	w.remote = append(w.remote, c)
+	switch len(w.remote) {
 	case 1:
 		g.all.node.Clock.AfterFunc(missedCheckDelay, func() { g.s.Post(g.checkRemoteCommits) })
 	case missedCheckBatch:

@@ -31,7 +31,9 @@ const (
 //
 // done receives the error of change, one of group.Hold or shard.Proposer, or group.ErrHoldLost if the change
 // took so long that a member has prevented the deletion.
-func (co *Coordinator) WhileShareGroupEmpty(client shard.Client, id string, p Purpose, change func(finished func(error)), done func(error)) {
+func (co *Coordinator) WhileShareGroupEmpty(
+	client shard.Client, id string, p Purpose, change func(finished func(error)), done func(error),
+) {
 	c := &shareChange{co: co, client: client, id: id, purpose: p, change: change, done: done, since: co.node.Clock.Mono()}
 	c.hold()
 }

@@ -159,7 +159,8 @@ func partitionsFields(f *codec.Fields, t *group.TopicPartitions) {
 	codec.Uint(f, &t.ID)
 	uuid := t.UUID[:]
 	f.Bytes(&uuid)
-	if f.Require(len(uuid) == len(t.UUID), "uuid"); f.Reading() {
+	f.Require(len(uuid) == len(t.UUID), "uuid")
+	if f.Reading() {
 		copy(t.UUID[:], uuid)
 	}
 	f.String(&t.Name)

@@ -147,7 +147,8 @@ func (e *targetErrors) add() {
 func (e *targetErrors) answered(at []int, each []error, err error) {
 	e.mu.Lock()
 	for i, place := range at {
-		if e.each[place] = err; err == nil {
+		e.each[place] = err
+		if err == nil {
 			e.each[place] = each[i]
 		}
 	}
@@ -181,7 +182,14 @@ func (co *Coordinator) EndTransaction(c *txn.End, done func(txn.Reply, error)) {
 
 // EndByHand ends a producer's transactions in the partitions, bypassing the
 // coordinator, for administrators. The errors are one per partition.
-func (co *Coordinator) EndByHand(client shard.Client, producer int64, epoch int16, commit bool, parts []*shard.Partition, done func(each []error)) {
+func (co *Coordinator) EndByHand(
+	client shard.Client,
+	producer int64,
+	epoch int16,
+	commit bool,
+	parts []*shard.Partition,
+	done func(each []error),
+) {
 	e := &targetErrors{each: make([]error, len(parts)), left: 1, done: func(each []error, _ error) { done(each) }}
 	byShard := map[record.ShardID][]int{}
 	for i, p := range parts {

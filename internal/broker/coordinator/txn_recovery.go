@@ -104,23 +104,24 @@ func (t *txns) sweep(recoveries uint64, parts []txn.Part, done func(error)) {
 			t.s.ProposeOwn(shard.KindTxn, (&txn.Swept{Recoveries: recoveries}).AppendTo(nil), func(_ any, err error) { done(err) })
 		}
 	}
-	shard.QueryAll(t.all.node, shard.Fresh, func() *outcomesQuery { return &outcomesQuery{parts: batch} }, func(all []*outcomesQuery, err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		outcomes := make([]txn.Outcome, len(batch))
-		for _, q := range all {
-			if q.followed < recoveries {
-				done(ErrRecoveryPending)
+	shard.QueryAll(t.all.node,
+		shard.Fresh, func() *outcomesQuery { return &outcomesQuery{parts: batch} }, func(all []*outcomesQuery, err error) {
+			if err != nil {
+				done(err)
 				return
 			}
-			for i, o := range q.outcomes {
-				outcomes[i] = max(outcomes[i], o)
+			outcomes := make([]txn.Outcome, len(batch))
+			for _, q := range all {
+				if q.followed < recoveries {
+					done(ErrRecoveryPending)
+					return
+				}
+				for i, o := range q.outcomes {
+					outcomes[i] = max(outcomes[i], o)
+				}
 			}
-		}
-		onLeader(t.s, func() { t.endOrphans(batch, outcomes, next) }, done)
-	})
+			onLeader(t.s, func() { t.endOrphans(batch, outcomes, next) }, done)
+		})
 }
 
 // endOrphans reports and then ends the parts that have no owner and are still open.
@@ -161,7 +162,14 @@ func (t *txns) endOrphan(e txn.Ended, epoch int16, done func(error)) {
 		return
 	}
 	n.Log.Warn(message, "partition", n.Describe(e.Partition), "producer", e.Producer, "outcome", e.Outcome.String())
-	m := &shard.Mark{Ends: true, Commit: commit, Producer: e.Producer, Epoch: epoch, Number: e.Number, Partitions: []record.PartitionID{e.Partition}}
+	m := &shard.Mark{
+		Ends:       true,
+		Commit:     commit,
+		Producer:   e.Producer,
+		Epoch:      epoch,
+		Number:     e.Number,
+		Partitions: []record.PartitionID{e.Partition},
+	}
 	var err error
 	if m.Batch, err = shard.ControlBatch(m, t.s.Term(), n.Clock.Now().UnixMilli()); err != nil {
 		done(err)
@@ -180,20 +188,21 @@ func (co *Coordinator) RecoveredTransactions(done func([]txn.Ended, error)) {
 	for _, id := range co.node.RecoveredShards() {
 		recoveries += uint64(co.node.Recoveries(id))
 	}
-	shard.QueryAll(co.node, shard.Fresh, func() *outcomesQuery { return &outcomesQuery{wantReport: true} }, func(all []*outcomesQuery, err error) {
-		if err == nil && slices.ContainsFunc(all, func(q *outcomesQuery) bool { return q.swept < recoveries }) {
-			err = ErrRecoveryPending
-		}
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		var report []txn.Ended
-		for _, q := range all {
-			report = append(report, q.report...)
-		}
-		done(report, nil)
-	})
+	shard.QueryAll(co.node, shard.Fresh, func() *outcomesQuery { return &outcomesQuery{wantReport: true} },
+		func(all []*outcomesQuery, err error) {
+			if err == nil && slices.ContainsFunc(all, func(q *outcomesQuery) bool { return q.swept < recoveries }) {
+				err = ErrRecoveryPending
+			}
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			var report []txn.Ended
+			for _, q := range all {
+				report = append(report, q.report...)
+			}
+			done(report, nil)
+		})
 }
 
 // outcomesQuery asks a coordinator what it knows of some parts, and how far it has followed the recoveries.

@@ -219,7 +219,8 @@ func (x *decisionSender) answered(err error) {
 			return
 		}
 		x.err = errors.Join(x.err, err)
-		if x.left--; x.left > 0 {
+		x.left--
+		if x.left > 0 {
 			return
 		}
 		if x.err != nil {

@@ -31,7 +31,8 @@ type Address struct {
 func AddressOf(r *record.Record, history []Death, queue string) Address {
 	a := Address{Headers: headersOf(r)}
 	var ok bool
-	if a.Key, ok = r.Headers.Get(HeaderRoutingKey); !ok {
+	a.Key, ok = r.Headers.Get(HeaderRoutingKey)
+	if !ok {
 		a.Key = []byte(queue)
 	}
 	for i := range history {

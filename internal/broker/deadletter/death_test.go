@@ -14,7 +14,8 @@ func TestDeathsCount(t *testing.T) {
 		{Queue: "a", Reason: "expired", Time: 3, Exchange: "y"},
 	} {
 		d.Count = 1
-		if history = AddDeath(history, d); len(history) != min(i+1, 2) {
+		history = AddDeath(history, d)
+		if len(history) != min(i+1, 2) {
 			t.Fatalf("after %d deaths: %+v", i+1, history)
 		}
 	}

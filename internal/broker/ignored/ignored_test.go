@@ -60,7 +60,8 @@ func TestLogIsBounded(t *testing.T) {
 	for i := range 4 * maxLogged {
 		l.Report(logger, "", "queue "+strconv.Itoa(i/2), []string{"x"})
 	}
-	if lines := strings.Split(strings.TrimSpace(out.String()), "\n"); len(lines) != maxLogged+1 || !strings.Contains(lines[1], "queue 1") || !strings.Contains(lines[maxLogged], "further") {
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	if len(lines) != maxLogged+1 || !strings.Contains(lines[1], "queue 1") || !strings.Contains(lines[maxLogged], "further") {
 		t.Errorf("%d lines, the second is %s", len(lines), lines[1])
 	}
 }

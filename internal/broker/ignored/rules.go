@@ -65,11 +65,17 @@ var (
 	always        = condition{}
 	isTrue        = condition{"true", func(v string, _ Facts) bool { return strings.EqualFold(v, "true") }}
 	singleNode    = condition{"on a single node", func(_ string, f Facts) bool { return f.Replicas == 1 }}
-	snsWithoutARN = condition{"type sns, without an ARN", func(v string, f Facts) bool { return f.Type == "sns" && !strings.Contains(v, ":sqs:") }}
+	snsWithoutARN = condition{
+		"type sns, without an ARN",
+		func(v string, f Facts) bool { return f.Type == "sns" && !strings.Contains(v, ":sqs:") },
+	}
 	aboveReplicas = condition{"above the number of replicas", func(v string, f Facts) bool { return number(v) > f.Replicas }}
 	aboveMajority = condition{"above a majority of the replicas", func(v string, f Facts) bool { return number(v) > f.Replicas/2+1 }}
 	isReturned    = condition{"returned", func(v string, _ Facts) bool { return v == "returned" }}
-	withoutDelay  = condition{"incomplete or invalid, or for a stream", func(v string, f Facts) bool { return !f.DelaysRetries && v != "disabled" && v != "returned" }}
+	withoutDelay  = condition{
+		"incomplete or invalid, or for a stream",
+		func(v string, f Facts) bool { return !f.DelaysRetries && v != "disabled" && v != "returned" },
+	}
 )
 
 func ofType(types ...string) condition {

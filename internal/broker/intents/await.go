@@ -133,7 +133,8 @@ func (x *Intents) list(f shard.Freshness, done func([]intent.Open, error)) {
 		latest := map[intent.ID]record.LogTime{}
 		for i, records := range found {
 			for _, o := range records {
-				if latest[o.ID] = max(latest[o.ID], o.Progressed); o.Home == shards[i] {
+				latest[o.ID] = max(latest[o.ID], o.Progressed)
+				if o.Home == shards[i] {
 					open = append(open, o)
 				}
 			}

@@ -16,7 +16,8 @@ func TestAWaitLastsWhileATransactionProgresses(t *testing.T) {
 		after := func(d time.Duration, want int32) {
 			t.Helper()
 			<-time.After(d)
-			if synctest.Wait(); ends.Load() != want {
+			synctest.Wait()
+			if ends.Load() != want {
 				t.Fatalf("the wait has ended %d times, want %d", ends.Load(), want)
 			}
 		}

@@ -38,7 +38,8 @@ func (x *Intents) enqueueClear(in record.ShardID, c *clearing) {
 		q = new(clearQueue)
 		x.clears[in] = q
 	}
-	if q.waiting = append(q.waiting, c); !q.busy {
+	q.waiting = append(q.waiting, c)
+	if !q.busy {
 		x.scheduleClears(in, q)
 	}
 }
@@ -46,7 +47,8 @@ func (x *Intents) enqueueClear(in record.ShardID, c *clearing) {
 // scheduleClears proposes a queue's records at the next multiple of clearDelay, so that the commands of all shards
 // can share a sync. x.mu is held.
 func (x *Intents) scheduleClears(in record.ShardID, q *clearQueue) {
-	if q.busy = len(q.waiting) > 0 && !x.node.Closed(); !q.busy {
+	q.busy = len(q.waiting) > 0 && !x.node.Closed()
+	if !q.busy {
 		return
 	}
 	x.node.Clock.AfterFunc(clearDelay-x.node.Clock.Mono()%clearDelay, func() {
@@ -69,7 +71,8 @@ func (x *Intents) endClears(in record.ShardID, q *clearQueue, batch []*clearing,
 		q.waiting, batch = append(batch, q.waiting...), nil
 	}
 	for _, c := range batch {
-		if c.deleted++; c.deleted > len(c.others) {
+		c.deleted++
+		if c.deleted > len(c.others) {
 			delete(x.active, c.id)
 		} else if in == c.home {
 			for _, other := range c.others {

@@ -33,7 +33,8 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	}
 	r, err := c.state.Apply(e.Now, cmd)
 	if local != nil {
-		if local.Err = err; r != nil {
+		local.Err = err
+		if r != nil {
 			local.Result = r
 		}
 	}
@@ -85,7 +86,8 @@ func (c *component) findOrphans() {
 	defer c.watch()
 	n, was := c.intents.node, c.absent
 	now := n.Clock.Mono()
-	if c.absent = map[record.NodeID]time.Duration{}; c.shard.Remote() { // its state may be out of date
+	c.absent = map[record.NodeID]time.Duration{}
+	if c.shard.Remote() { // its state may be out of date
 		return
 	}
 	for _, o := range c.state.List() {
@@ -100,7 +102,8 @@ func (c *component) findOrphans() {
 		if !ok {
 			since = now
 		}
-		if c.absent[o.Node] = since; c.shard.Leads() && now-since >= absence {
+		c.absent[o.Node] = since
+		if c.shard.Leads() && now-since >= absence {
 			c.intents.adopt(o)
 		}
 	}

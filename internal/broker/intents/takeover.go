@@ -114,7 +114,8 @@ func (k *takeover) end(err error) {
 		x.node.Clock.AfterFunc(absence, func() { x.deactivate(k.id) })
 	default:
 		was := k.pause
-		if k.pause = min(max(2*was, firstRetry), lastRetry); k.pause == lastRetry && was < lastRetry {
+		k.pause = min(max(2*was, firstRetry), lastRetry)
+		if k.pause == lastRetry && was < lastRetry {
 			x.node.Log.Warn("cannot finish an interrupted transaction yet", "of_node", k.id.Node, "error", err)
 		}
 		x.node.Clock.AfterFunc(k.pause, k.attempt)

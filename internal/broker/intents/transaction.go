@@ -107,14 +107,16 @@ func (s *step) Recorded(id record.ShardID) {
 	defer t.mu.Unlock()
 	if t.phase == Preparing {
 		t.phase = Begun
-		if t.intents.begun.Add(1); fault.On(fault.IntentClearedEarly) {
+		t.intents.begun.Add(1)
+		if fault.On(fault.IntentClearedEarly) {
 			t.intents.propose(id, &intent.Clear{IDs: []intent.ID{t.id}}, func(*intent.Record, error) {})
 		}
 	}
 	if t.progressed != nil {
 		t.progressed()
 	}
-	if t.recorded.Add(s.progress); id != t.home && !slices.Contains(t.others, id) {
+	t.recorded.Add(s.progress)
+	if id != t.home && !slices.Contains(t.others, id) {
 		t.others = append(t.others, id)
 	}
 }

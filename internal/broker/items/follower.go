@@ -139,7 +139,8 @@ func (f *Follower) compareItems(p *plan, theirs, here []keyed) {
 			continue
 		}
 		put, was := item.Put{Key: k.Key, Ends: k.Ends, Value: k.Value, Mirror: f.job}, own[k.Key]
-		switch delete(own, k.Key); {
+		delete(own, k.Key)
+		switch {
 		case was != nil && was.Mirror != f.job:
 			b, hash := h.of(k)
 			f.refused.add(sumOf(k, b, hash))

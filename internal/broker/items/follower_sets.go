@@ -46,7 +46,8 @@ func (f *Follower) compareMembers(p *plan, theirs, here []keyed) error {
 		}
 		id := memberID{k.Key, k.digest}
 		was := own[id]
-		switch delete(own, id); {
+		delete(own, id)
+		switch {
 		case taken[k.Key]:
 			b, hash := h.of(k)
 			f.refused.add(sumOf(k, b, hash))

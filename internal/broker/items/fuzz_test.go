@@ -17,7 +17,9 @@ func FuzzResult(f *testing.F) {
 func FuzzQueries(f *testing.F) {
 	roundtrip.FuzzFields(f, func(all *[]shard.Query, c *codec.Fields) {
 		if *all == nil {
-			*all = []shard.Query{new(itemQuery), new(tableQuery), &orderQuery{size: 1}, new(roomQuery), new(tenantQuery), new(mirrorQuery), new(setsQuery)}
+			*all = []shard.Query{
+				new(itemQuery), new(tableQuery), &orderQuery{size: 1}, new(roomQuery), new(tenantQuery), new(mirrorQuery), new(setsQuery),
+			}
 		}
 		for _, q := range *all {
 			q.Request(c)

@@ -91,7 +91,8 @@ func (x *Items) findInIndex(c *component, by Index, key string) (found []*item.I
 func (ix *index) update(name string, i *item.Item, keyOf func(*item.Item) string) {
 	if was, ok := ix.keys[name]; ok {
 		delete(ix.keys, name)
-		if delete(ix.items[was], name); len(ix.items[was]) == 0 {
+		delete(ix.items[was], name)
+		if len(ix.items[was]) == 0 {
 			delete(ix.items, was)
 		}
 	}
@@ -139,7 +140,8 @@ func (c *component) markStale(k item.Key) {
 		if count, _ := c.state.Size(k.Tenant, k.Table); count > 0 && len(ix.stale) <= max(2*count, minStaleLimit) {
 			continue
 		}
-		if delete(c.indexes[t], name); len(c.indexes[t]) == 0 {
+		delete(c.indexes[t], name)
+		if len(c.indexes[t]) == 0 {
 			delete(c.indexes, t)
 		}
 	}

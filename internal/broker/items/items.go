@@ -160,10 +160,17 @@ func (x *Items) propose(client shard.Client, home record.ShardID, c *item.Put, d
 		done(nil, replica.ErrNotLeader)
 		return
 	}
-	x.submit(&proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: x.node.Clock.Mono(), done: func(r any, err error) {
-		i, _ := r.(*item.Item)
-		done(i, err)
-	}})
+	x.submit(&proposal{
+		client:  client,
+		home:    home,
+		key:     c.Key,
+		command: c.AppendTo(nil),
+		began:   x.node.Clock.Mono(),
+		done: func(r any, err error) {
+			i, _ := r.(*item.Item)
+			done(i, err)
+		},
+	})
 }
 
 // Table returns a snapshot of a table's items, in no order. They must share one shard.

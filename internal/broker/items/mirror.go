@@ -79,12 +79,14 @@ func keyedFields(f *codec.Fields, k *keyed) {
 	keyFields(f, &k.Key)
 	itemFields(f, &k.Item)
 	// A command beyond these limits could not be decoded by the shard that applies it.
-	f.Require(mirrored(k.Table) && max(len(k.Tenant), len(k.Table), len(k.Name)) <= item.MaxNameLen && len(k.Value) <= item.MaxValue && k.Ends >= 0, "item")
+	f.Require(mirrored(k.Table) && max(len(k.Tenant), len(k.Table), len(k.Name)) <= item.MaxNameLen &&
+		len(k.Value) <= item.MaxValue && k.Ends >= 0, "item")
 	f.Require(!k.IsSet() || k.Table == RedisTable, "table of a sorted set")
 	codec.Optional(f, &k.member, func(f *codec.Fields, m *item.Member) {
 		score := math.Float64bits(m.Score)
 		f.String(&m.Name)
-		if codec.Uint(f, &score); f.Reading() {
+		codec.Uint(f, &score)
+		if f.Reading() {
 			m.Score, k.digest = math.Float64frombits(score), item.DigestOf(m.Name)
 		}
 		f.Require(k.IsSet() && len(m.Name) <= item.MaxValue && !math.IsNaN(m.Score), "member")
@@ -199,7 +201,8 @@ func (q *mirrorQuery) Answer(s *shard.Shard, done func(error)) {
 		chosen, sets := q.choose(q.items.component(s.ID()), q.items.now())
 		for i := range chosen {
 			k := &chosen[i]
-			if visit(k); k.IsSet() {
+			visit(k)
+			if k.IsSet() {
 				for digest, m := range sets[k.Key].All() {
 					visit(&keyed{k.Key, k.Item, &m, digest})
 				}
@@ -216,7 +219,8 @@ func (s *selection) choose(c *component, now record.LogTime) (chosen []keyed, se
 	defer c.mu.RUnlock()
 	c.state.EachIn(mirrored, func(k item.Key, i *item.Item) {
 		if i.Live(now) && (s.only == 0 || i.Mirror == s.only) && !slices.Contains(s.except, i.Mirror) {
-			if chosen = append(chosen, keyed{Key: k, Item: *i}); i.IsSet() {
+			chosen = append(chosen, keyed{Key: k, Item: *i})
+			if i.IsSet() {
 				sets[k] = new(c.state.Members(k))
 			}
 		}
@@ -267,7 +271,8 @@ func (x *Items) Changes(theirs []Sum, except []uint64) (c Changes, err error) {
 	}
 	var size int64
 	for b, s := range differences { // in a random order, so that busy buckets do not starve the others
-		switch c.Total += s.count; {
+		c.Total += s.count
+		switch {
 		case s.hash == 0:
 		case size < changeBytes:
 			c.buckets, size = append(c.buckets, b), size+s.bytes

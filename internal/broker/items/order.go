@@ -38,7 +38,8 @@ func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq2[Listed, e
 			for i := 0; i < len(cursors) && err == nil; i++ {
 				err = cursors[i].fill()
 			}
-			if cursors = slices.DeleteFunc(cursors, func(c *shardCursor) bool { return len(c.found) == 0 }); err != nil {
+			cursors = slices.DeleteFunc(cursors, func(c *shardCursor) bool { return len(c.found) == 0 })
+			if err != nil {
 				break
 			} else if len(cursors) == 0 {
 				return

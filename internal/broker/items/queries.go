@@ -90,7 +90,8 @@ func (q *tableQuery) Reply(f *codec.Fields) {
 	codec.Int(f, &q.count)
 	codec.Int(f, &q.bytes)
 	codec.List(f, &q.found, item.MaxItems, func(f *codec.Fields, n *Named) {
-		if f.String(&n.Name); f.Reading() {
+		f.String(&n.Name)
+		if f.Reading() {
 			n.Item = new(item.Item)
 		}
 		itemFields(f, n.Item)
@@ -100,7 +101,8 @@ func (q *tableQuery) Reply(f *codec.Fields) {
 func (q *tableQuery) Answer(s *shard.Shard, done func(error)) {
 	c, now := q.items.component(s.ID()), q.items.now()
 	c.mu.RLock()
-	if q.count, q.bytes = c.state.Size(q.table.tenant, q.table.name); q.list {
+	q.count, q.bytes = c.state.Size(q.table.tenant, q.table.name)
+	if q.list {
 		c.state.Each(q.table.tenant, q.table.name, func(name string, i *item.Item) {
 			if i.Live(now) {
 				q.found = append(q.found, Named{name, i})

@@ -24,7 +24,8 @@ func (*component) ReadResult(r *codec.Reader) (result any) {
 // resultFields describes the result of an item.Put or an item.SetCommand.
 func resultFields(f *codec.Fields, result *any) {
 	results, ofSet := (*result).([]item.Result)
-	if f.Bool(&ofSet); ofSet {
+	f.Bool(&ofSet)
+	if ofSet {
 		resultsFields(f, &results)
 		*result = results
 		return

@@ -24,7 +24,14 @@ var ErrNameTooLong = fmt.Errorf("a sorted set's key may have %d bytes, and a mem
 //
 // Errors: ErrNameTooLong, and those of item.State.ApplySet and PutItem. Other clients'
 // writes cause none of them. After item.ErrChanged the set has become a mirror's copy: read it again, and retry.
-func (x *Items) RunOnSet(client shard.Client, k item.Key, was *item.Item, operations []item.Operation, maxResult int64, done func([]item.Result, error)) {
+func (x *Items) RunOnSet(
+	client shard.Client,
+	k item.Key,
+	was *item.Item,
+	operations []item.Operation,
+	maxResult int64,
+	done func([]item.Result, error),
+) {
 	c := &item.SetCommand{Key: k, MaxResult: min(max(maxResult, 0), item.MaxResultBytes), Operations: operations}
 	if !slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind.Writes() }) {
 		x.readSet(c, done)

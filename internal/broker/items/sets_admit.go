@@ -69,7 +69,8 @@ func (x *Items) AdmitValues(writes []ValueSize) error {
 			x.askForRoom(home, w.Key, w.Size, func(err error) { decided <- err })
 			err = clock.Receive(x.node.Clock, decided)
 		}
-		if reserved += growth; err != nil {
+		reserved += growth
+		if err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,8 @@ type Absence struct {
 
 // noteUse counts keys or a hold of this node's clients.
 func (l *Locks) noteUse(n int) {
-	if l.anyUse.running += n; !l.watching {
+	l.anyUse.running += n
+	if !l.watching {
 		l.watching = true
 		l.o.Clock.AfterFunc(absencePeriod, l.publishAbsences)
 	}
@@ -40,7 +41,8 @@ func (l *Locks) publishAbsences() {
 			p.publishing, absences[node] = true, Absence{now - p.lost, idle, l.exclusiveUse.idleFor(now)}
 		}
 	}
-	if l.watching = idle < absencePeriod && !l.closed; l.watching {
+	l.watching = idle < absencePeriod && !l.closed
+	if l.watching {
 		l.o.Clock.AfterFunc(absencePeriod, l.publishAbsences)
 	}
 	l.mu.Unlock()

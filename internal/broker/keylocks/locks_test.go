@@ -149,7 +149,8 @@ func TestALockWaitsForEveryNode(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		n.nodes[3].Share(2)
 		h := n.lock(2, 1, 2)
-		if n.locked(1, 1, 2, 3); h.Load() != nil {
+		n.locked(1, 1, 2, 3)
+		if h.Load() != nil {
 			t.Fatal("the lock is granted while another node shares a key")
 		}
 		n.nodes[3].Unshare(2)
@@ -170,7 +171,8 @@ func TestALostNodeBlocksNoKey(t *testing.T) {
 		n.settle()
 		n.link(1, 3, false)
 		n.link(2, 3, false)
-		if n.settle(); second.Load() == nil {
+		n.settle()
+		if second.Load() == nil {
 			t.Fatal("a request waits for a node that is gone")
 		}
 		second.Load().Close()
@@ -191,13 +193,15 @@ func TestALostNodesKeysWaitForItsTransactions(t *testing.T) {
 		n.settle()
 		n.link(1, 3, false)
 		n.link(2, 3, false)
-		if n.settle(); second.Load() != nil || n.nodes[1].TryShare(1) {
+		n.settle()
+		if second.Load() != nil || n.nodes[1].TryShare(1) {
 			t.Fatal("the key is free before the lost node's transaction is finished")
 		}
 		for _, release := range n.orphans {
 			release()
 		}
-		if n.settle(); second.Load() == nil {
+		n.settle()
+		if second.Load() == nil {
 			t.Fatal("the key stays locked")
 		}
 		second.Load().Close()
@@ -252,19 +256,22 @@ func TestAnOverlapIsReportedIfBothNodesUsedLocks(t *testing.T) {
 					n.settle()
 					h.Load().Close()
 				}
-				if n.settle(); client && n.nodes[2].TryShare(1) {
+				n.settle()
+				if client && n.nodes[2].TryShare(1) {
 					n.nodes[2].Unshare(1)
 				}
 				<-time.After(time.Second) // the bubble's clock
 			}
 			use(true, true)
-			if n.link(1, 2, false); c.restart {
+			n.link(1, 2, false)
+			if c.restart {
 				n.start(2)
 			}
 			use(false, false)
 			use(c.transaction, c.client)
 			n.link(1, 2, true)
-			if n.settle(); !slices.Equal(n.overlaps, c.want) {
+			n.settle()
+			if !slices.Equal(n.overlaps, c.want) {
 				t.Errorf("%s: reported %q, want %q", c.name, n.overlaps, c.want)
 			}
 		})

@@ -98,7 +98,8 @@ func (l *Locks) Linked(node record.NodeID, up bool) {
 		l.disconnect(node)
 		return
 	}
-	if p.connected = true; !l.exchanged {
+	p.connected = true
+	if !l.exchanged {
 		return
 	}
 	l.send(node, resetMessage(now-p.lost, l.exclusiveUse.idleFor(now)))
@@ -132,7 +133,8 @@ func (l *Locks) dropRequests(node record.NodeID) {
 	var granted, waiting []*request
 	for _, id := range slices.Sorted(maps.Keys(p.requests)) {
 		r := p.requests[id]
-		if r.granted = func() {}; r.missing == 0 {
+		r.granted = func() {}
+		if r.missing == 0 {
 			granted = append(granted, r)
 		} else {
 			waiting = append(waiting, r)
@@ -177,7 +179,8 @@ func (l *Locks) Received(from record.NodeID, body []byte) error {
 		p.requests[m.id] = &request{exclusive: m.keys, granted: func() { l.send(from, grantedMessage(m.id)) }}
 		l.table.enqueue(p.requests[m.id])
 	case m.kind == msgRelease && r != nil:
-		if l.table.shorten(r, m.keep); m.keep == 0 {
+		l.table.shorten(r, m.keep)
+		if m.keep == 0 {
 			delete(p.requests, m.id)
 		}
 	case m.kind == msgGranted && h == nil:

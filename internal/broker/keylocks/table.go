@@ -79,7 +79,8 @@ func (t table) release(keys []Key) {
 func (t table) shorten(r *request, keep int) {
 	n := max(len(r.exclusive)-keep, 0)
 	keys, waited := r.exclusive[:n], r.missing > 0
-	if r.exclusive = r.exclusive[n:]; !waited {
+	r.exclusive = r.exclusive[n:]
+	if !waited {
 		t.release(keys)
 		return
 	}
@@ -100,7 +101,8 @@ func (t table) admit(key Key, q queue) {
 	for ; len(q.waiting) > 0 && q.admits(q.waiting[0].exclusive); q.waiting = q.waiting[1:] {
 		next := q.waiting[0]
 		q.holders, q.exclusive = q.holders+1, next.exclusive
-		if next.request.missing--; next.request.missing == 0 {
+		next.request.missing--
+		if next.request.missing == 0 {
 			next.request.granted()
 		}
 	}

@@ -61,7 +61,8 @@ func resetMessage(disconnected, idle time.Duration) []byte {
 
 func parseMessage(body []byte) (m message, err error) {
 	r := codec.NewReader(body)
-	if m.kind = r.Byte(); m.kind == msgReset {
+	m.kind = r.Byte()
+	if m.kind == msgReset {
 		m.disconnected, m.idle = time.Duration(r.Uvarint(uint64(never-1))), time.Duration(r.Uvarint(uint64(never)))
 		return m, r.Close()
 	}

@@ -82,7 +82,8 @@ func (x *Metadata) authorizeNames(who access.Principal, a access.Action, r acces
 // the object's names. It is for requests that need no permission on that object, but must still
 // obey deny rules.
 func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resource) bool {
-	if r.Tenant = shard.TenantKey(r.Tenant); who.Name == "" {
+	r.Tenant = shard.TenantKey(r.Tenant)
+	if who.Name == "" {
 		return false
 	}
 	if throughDefaultExchange(r) {
@@ -193,7 +194,8 @@ func (x *Metadata) PartitionByKey(tenant, key string) (t *shard.Topic, n int) {
 	if !ok {
 		return nil, 0
 	}
-	if t = x.node.Topics.ByName(tenant, name); t == nil || !hasPartitionKeys(t) || n >= len(t.Partitions) {
+	t = x.node.Topics.ByName(tenant, name)
+	if t == nil || !hasPartitionKeys(t) || n >= len(t.Partitions) {
 		return nil, 0
 	}
 	return t, n

@@ -104,7 +104,8 @@ func (m *machine) applyBackup(now record.LogTime, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if err = m.backup.Apply(now, m.index, cmd); err == nil {
+	err = m.backup.Apply(now, m.index, cmd)
+	if err == nil {
 		switch cmd := cmd.(type) {
 		case *backup.Begin:
 			if from := m.tierLocation.Setting().Timeline; from != cmd.Timeline {

@@ -178,7 +178,8 @@ func (m *machine) updateIndexes(cmd topic.CatalogCommand, t *topic.Topic) {
 		m.queues[t.Tenant]++
 	case t.Deleted:
 		m.meta.queuesDeleted.Add(1)
-		if m.queues[t.Tenant]--; m.queues[t.Tenant] == 0 {
+		m.queues[t.Tenant]--
+		if m.queues[t.Tenant] == 0 {
 			delete(m.queues, t.Tenant)
 		}
 	}
@@ -251,7 +252,14 @@ type QueueSpec struct {
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
 // exists; see broker.Broker.DeclareQueue.
 func (x *Metadata) DeclareQueue(client shard.Client, s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
-	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, protocolAttributes: s.ProtocolAttributes, refusal: s.Refusal, done: done}
+	d := &declaration{
+		tenant:             shard.TenantKey(s.Tenant),
+		name:               s.Name,
+		settings:           s.Settings,
+		protocolAttributes: s.ProtocolAttributes,
+		refusal:            s.Refusal,
+		done:               done,
+	}
 	d.client = client
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
@@ -378,7 +386,8 @@ func (m *machine) createQueue(d *declaration) {
 	}
 	if d.queue.IsStream() {
 		if !d.queue.Durable || d.queue.AutoDelete {
-			m.finishDeclaration(d, false, nil, fmt.Errorf("%w: a stream is durable, and neither exclusive nor auto-delete", route.ErrInvalidArgument))
+			m.finishDeclaration(d, false, nil,
+				fmt.Errorf("%w: a stream is durable, and neither exclusive nor auto-delete", route.ErrInvalidArgument))
 			return
 		}
 		cmd.Config = m.streamConfig(d.tenant, d.name, &d.queue)
@@ -389,7 +398,8 @@ func (m *machine) createQueue(d *declaration) {
 	}
 	cmd.Attributes = d.queue.AppendTo(nil)
 	var err error
-	if cmd.UUID, err = m.meta.node.NewUUID(); err == nil {
+	cmd.UUID, err = m.meta.node.NewUUID()
+	if err == nil {
 		err = m.avoidUnavailable(cmd)
 	}
 	if err != nil {
@@ -403,7 +413,12 @@ func (m *machine) createQueue(d *declaration) {
 
 func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 	changes := m.policyPass.changes
-	m.proposeDefinition(definition{client: d.client, kind: shard.KindCatalog, cmd: cmd, propose: m.ProposeAdmitted}, func(result any, err error) {
+	m.proposeDefinition(definition{
+		client:  d.client,
+		kind:    shard.KindCatalog,
+		cmd:     cmd,
+		propose: m.ProposeAdmitted,
+	}, func(result any, err error) {
 		switch {
 		case errors.Is(err, topic.ErrTopicExists): // a concurrent declaration created it
 			m.declare(d)
@@ -467,7 +482,8 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 			if failed == nil {
 				failed = err
 			}
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				done(failed)
 			}
 		})

@@ -36,7 +36,8 @@ func (x *Metadata) defaultExchangeDenial(who access.Principal, r access.Resource
 		return access.Refusal(who, access.Produce, exchange)
 	}
 	if r.Naming == access.RoutingKey {
-		if r.Naming = access.OwnName; x.Denies(who, access.Produce, r) {
+		r.Naming = access.OwnName
+		if x.Denies(who, access.Produce, r) {
 			return access.Refusal(who, access.Produce, r)
 		}
 		return nil

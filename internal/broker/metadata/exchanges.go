@@ -206,7 +206,8 @@ func (x *Metadata) BindingsTo(tenant, destination string, toExchange bool, done 
 		}
 		named := x.machine.routes.BindingsTo(route.Dest{})
 		for b := range btree.All(named) {
-			if from := x.machine.routes.ExchangeByID(b.Source); !toExchange && b.Queue == destination && from != nil && from.Tenant == shard.TenantKey(tenant) {
+			from := x.machine.routes.ExchangeByID(b.Source)
+			if !toExchange && b.Queue == destination && from != nil && from.Tenant == shard.TenantKey(tenant) {
 				byName = btree.With(byName, b)
 			}
 		}
@@ -239,7 +240,13 @@ func (x *Metadata) describe(routes *route.Snapshot, b *route.Binding) (shown Bin
 	if source == nil {
 		return shown, false
 	}
-	shown = Binding{Tenant: route.TenantName(source.Tenant), Source: source.Name, ToExchange: b.Dest.Exchange != 0, Key: b.Key, Arguments: b.Arguments}
+	shown = Binding{
+		Tenant:     route.TenantName(source.Tenant),
+		Source:     source.Name,
+		ToExchange: b.Dest.Exchange != 0,
+		Key:        b.Key,
+		Arguments:  b.Arguments,
+	}
 	if shown.ToExchange {
 		to := routes.ExchangeByID(b.Dest.Exchange)
 		if to != nil {

@@ -48,7 +48,9 @@ type Referrer struct {
 // PolicyReferrer returns a policy as a referrer. setting returns the text of one of its settings, or "".
 func PolicyReferrer(name, pattern, applyTo string, setting func(key string) string) Referrer {
 	b := codec.AppendBytes(codec.AppendBytes(nil, pattern), applyTo)
-	for _, key := range [...]string{"alternate-exchange", "dead-letter-exchange", "federation-upstream", "federation-upstream-pattern", "federation-upstream-set"} {
+	for _, key := range [...]string{
+		"alternate-exchange", "dead-letter-exchange", "federation-upstream", "federation-upstream-pattern", "federation-upstream-set",
+	} {
 		b = codec.AppendBytes(b, setting(key))
 	}
 	return Referrer{ByPolicy, name, string(b)}
@@ -146,7 +148,10 @@ func boundExchanges(e *route.Ends) []exchangeUse {
 
 // exchangesOfPolicy returns a policy's targets, and the existing exchanges that it matches.
 func (m *machine) exchangesOfPolicy(p *Policy) []exchangeUse {
-	all := []exchangeUse{use(p.Definition.Text("alternate-exchange"), access.Produce), use(p.Definition.Text("dead-letter-exchange"), access.Produce)}
+	all := []exchangeUse{
+		use(p.Definition.Text("alternate-exchange"), access.Produce),
+		use(p.Definition.Text("dead-letter-exchange"), access.Produce),
+	}
 	if len(p.Pattern) > route.MaxPatternLen || p.ApplyTo != route.ToAll && p.ApplyTo != route.ToExchanges {
 		return all
 	}

@@ -97,7 +97,8 @@ func (m *machine) policyWarnings(tenant, name string, q *route.Queue, yield func
 		case conflict != nil:
 			yield(p, []string{"the definition has no effect, because the merged settings are invalid: " + conflict.Error()})
 		default:
-			yield(p, append(m.meta.PolicyWarnings(p), ignored.Check(ignored.QueuePolicyKey, ignored.InTable(p.Definition), m.meta.facts(queueType))...))
+			yield(p, append(m.meta.PolicyWarnings(p),
+				ignored.Check(ignored.QueuePolicyKey, ignored.InTable(p.Definition), m.meta.facts(queueType))...))
 		}
 	}
 }
@@ -132,7 +133,9 @@ func (m *machine) logIgnoredOfTopic(t *topic.Topic) {
 		q, kind = DefinitionOf(t), "queue "
 	}
 	x.ignored.Report(x.node.Log, t.Tenant, kind+t.Name, x.ownWarnings(t.Config, q, t.ProtocolAttributes))
-	m.policyWarnings(t.Tenant, t.Name, q, func(p *Policy, warnings []string) { x.ignored.Report(x.node.Log, t.Tenant, "policy "+p.Name, warnings) })
+	m.policyWarnings(t.Tenant, t.Name, q, func(p *Policy, warnings []string) {
+		x.ignored.Report(x.node.Log, t.Tenant, "policy "+p.Name, warnings)
+	})
 }
 
 // logIgnoredOfRoute logs the warnings of the definition that a command has stored.

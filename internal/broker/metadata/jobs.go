@@ -78,7 +78,8 @@ func (x *Metadata) PrincipalOf(j *job.Job) (access.Principal, error) {
 	o := j.Owner
 	who := access.Principal{Tenant: j.Tenant, Name: o.Name, Host: o.Host, AccessKey: o.AccessKey, Loopback: o.Loopback}
 	if o.Stored {
-		if who = atomicptr.Load(&x.users).LoggedIn(who, o.Name); o.Deleted || !who.Stored {
+		who = atomicptr.Load(&x.users).LoggedIn(who, o.Name)
+		if o.Deleted || !who.Stored {
 			return who, fmt.Errorf("%w: the owner %q was deleted; an administrator can name a new owner", access.ErrDenied, o.Name)
 		}
 	}
@@ -124,7 +125,8 @@ func (m *machine) applyRelations(now record.LogTime, payload []byte) error {
 		}
 	}
 	var j *job.Job
-	if err = m.checkRelations(change, cmd); err == nil && cmd != nil {
+	err = m.checkRelations(change, cmd)
+	if err == nil && cmd != nil {
 		j, err = m.changeJob(now, change, cmd)
 	}
 	if err == nil {

@@ -152,7 +152,8 @@ func (m *machine) proposeChange(r *request, i int, cmd topic.CatalogCommand, err
 func (m *machine) answer(t *topic.Topic, r *request, i int, err error) {
 	var view *shard.Topic
 	if err == nil {
-		if view = m.meta.node.Topics.ByUUID(t.UUID); view == nil && !r.deletes {
+		view = m.meta.node.Topics.ByUUID(t.UUID)
+		if view == nil && !r.deletes {
 			err = fmt.Errorf("%w: it has been deleted since", topic.ErrUnknownTopic)
 		}
 	}
@@ -236,7 +237,8 @@ func (m *machine) publish() {
 
 // sweep removes the bindings of deleted exchanges, a few at a time.
 func (m *machine) sweep() {
-	if m.sweeping = m.routes.Sweep(sweepBatch); m.sweeping {
+	m.sweeping = m.routes.Sweep(sweepBatch)
+	if m.sweeping {
 		m.Post(m.sweep)
 	}
 }
@@ -252,8 +254,11 @@ func (m *machine) applyCatalog(now record.LogTime, payload []byte) error {
 		// Older versions logged such a command and refused it when they applied it, so a replay
 		// must refuse it too.
 		err = fmt.Errorf("%w: schema validation: %w", topic.ErrInvalidConfig, shard.ErrUpgradeUnfinished)
-	} else if err = m.checkTenant(cmd); err == nil {
-		result, err = m.catalog.Apply(now, cmd)
+	} else {
+		err = m.checkTenant(cmd)
+		if err == nil {
+			result, err = m.catalog.Apply(now, cmd)
+		}
 	}
 	var answer any = result
 	switch erasure, erases := cmd.(*topic.EraseTopic); {

@@ -127,7 +127,8 @@ func (m *machine) applyParameter(_ record.LogTime, payload []byte) error {
 	}
 	local := m.locals.Command()
 	created := false
-	if err = m.checkParameter(cmd); err == nil {
+	err = m.checkParameter(cmd)
+	if err == nil {
 		created, err = m.parameters.Apply(cmd)
 	}
 	if local != nil {

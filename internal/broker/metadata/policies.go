@@ -81,7 +81,8 @@ type policyPass struct {
 func (m *machine) startPolicyPass(scope *route.QueueScope) {
 	p := &m.policyPass
 	p.changes++
-	if p.next = append(p.next, scope); !p.running {
+	p.next = append(p.next, scope)
+	if !p.running {
 		p.running = true
 		m.Post(m.continuePass)
 	}
@@ -91,7 +92,8 @@ func (m *machine) startPolicyPass(scope *route.QueueScope) {
 func (m *machine) continuePass() {
 	p := &m.policyPass
 	if len(p.scopes) == 0 {
-		if p.running = len(p.next) > 0; !p.running {
+		p.running = len(p.next) > 0
+		if !p.running {
 			return
 		}
 		p.scopes, p.next, p.last = p.next, nil, 0
@@ -171,7 +173,8 @@ func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *l
 			mergePolicy(&s, p.Definition, quorum, overflowDeclared)
 		}
 	}
-	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().Has(member.DeadLetterStrategy)
+	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" &&
+		m.members.Snapshot().Has(member.DeadLetterStrategy)
 	return &s
 }
 

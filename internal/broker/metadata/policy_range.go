@@ -22,7 +22,8 @@ func CheckPolicyRanges(p *Policy) error {
 	}
 	for key, v := range p.Definition.All() {
 		if err := outOfRange(string(key), v); err != nil {
-			return fmt.Errorf("%w: the policy setting '%s' is out of range (%v)", route.ErrInvalidArgument, key, err) //nolint:errorlint // the request is at fault, not a queue's settings
+			//nolint:errorlint // the request is at fault, not a queue's settings
+			return fmt.Errorf("%w: the policy setting '%s' is out of range (%v)", route.ErrInvalidArgument, key, err)
 		}
 	}
 	return nil

@@ -65,7 +65,8 @@ func (m *machine) applySettings(_ record.LogTime, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if err = m.checkSettings(cmd); err == nil {
+	err = m.checkSettings(cmd)
+	if err == nil {
 		err = m.settings.Apply(cmd)
 	}
 	changed := m.catalog.SetDefaults(m.settings.Snapshot().Defaults(topic.ConfigDefs()))

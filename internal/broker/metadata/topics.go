@@ -69,7 +69,8 @@ func (x *Metadata) kafkaView(t *shard.Topic) *shard.Topic {
 func (x *Metadata) Topics() iter.Seq[*shard.Topic] {
 	return func(yield func(*shard.Topic) bool) {
 		for t := range x.node.Topics.All() {
-			if t = x.kafkaView(t); t != nil && !yield(t) {
+			t = x.kafkaView(t)
+			if t != nil && !yield(t) {
 				return
 			}
 		}
@@ -133,7 +134,8 @@ func (x *Metadata) CreateTopics(client shard.Client, topics []NewTopic, validate
 			continue
 		}
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
-			switch cmd.Distinct = t.AnyKafkaName; {
+			cmd.Distinct = t.AnyKafkaName
+			switch {
 			case cmd.Distinct:
 				return cmd, nil
 			case cmd.Tenant == "" && c.Lookup("", t.Name) == nil && c.KafkaNameTaken(t.Name):
@@ -151,8 +153,15 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 	if t.Replication > member.Replicas {
 		return nil, fmt.Errorf("%w: %d replicas, but a partition has at most %d", ErrInvalidReplication, t.Replication, member.Replicas)
 	}
-	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, ProtocolAttributes: t.ProtocolAttributes}
-	if cmd.Mirror = t.Mirror; t.Mirror.Phase != topic.NotMirrored {
+	cmd := &topic.CreateTopic{
+		Tenant:             shard.TenantKey(t.Tenant),
+		Name:               t.Name,
+		Partitions:         t.Partitions,
+		Config:             t.Config,
+		ProtocolAttributes: t.ProtocolAttributes,
+	}
+	cmd.Mirror = t.Mirror
+	if t.Mirror.Phase != topic.NotMirrored {
 		cmd.Attributes = t.Attributes // a mirror also creates streams
 	}
 	if cmd.Partitions == -1 {
@@ -246,7 +255,8 @@ func (x *Metadata) CreatePartitions(client shard.Client, topics []GrowTopic, val
 	for i, g := range topics {
 		r.results[i].Name = g.Name
 		if t := x.Topic(g.Name); t != nil {
-			if r.results[i].Err = x.askGuard(t.UUID, false); r.results[i].Err != nil {
+			r.results[i].Err = x.askGuard(t.UUID, false)
+			if r.results[i].Err != nil {
 				r.finishOne()
 				continue
 			}

@@ -114,7 +114,10 @@ func whyUnkept(q *route.Queue, s *topic.Settings) string {
 func (x *Metadata) deletion(client shard.Client, t *topic.Topic) (topic.CatalogCommand, error) {
 	d := deleterOf(client)
 	if t.Mirror.Phase.Closed() && !d.ManagesMirrors {
-		return nil, fmt.Errorf("only an administrator may delete a copy: %w", &CopyError{What: "'" + t.Name + "'", Mirror: x.mirrorName(t.Mirror)})
+		return nil, fmt.Errorf("only an administrator may delete a copy: %w", &CopyError{
+			What:   "'" + t.Name + "'",
+			Mirror: x.mirrorName(t.Mirror),
+		})
 	}
 	young := !x.opts.Trash.AnyAge && x.node.Clock.Now().Sub(time.UnixMilli(int64(t.Created))) < minTrashAge
 	if d.Disposal == Permanent || d.Disposal == TrashIfOld && young || x.whyPermanent(DefinitionOf(t), t.Settings) != "" {

@@ -45,12 +45,19 @@ type unsentCounts struct {
 }
 
 func (c *unsentCounts) counts() unroutable.Counts {
-	return unroutable.Counts{Messages: c.messages, Key: string(c.key), Time: c.time, UndeliveredAt: c.undeliveredAt, OvertakenAt: c.overtakenAt}
+	return unroutable.Counts{
+		Messages:      c.messages,
+		Key:           string(c.key),
+		Time:          c.time,
+		UndeliveredAt: c.undeliveredAt,
+		OvertakenAt:   c.overtakenAt,
+	}
 }
 
 // unroutableID returns the identity of an exchange in the counts, and whether the exchange exists.
 func (x *Metadata) unroutableID(tenant, name string) (id unroutable.Exchange, ok bool) {
-	if id.Default = name == ""; id.Default {
+	id.Default = name == ""
+	if id.Default {
 		name = "amq.direct"
 	}
 	exchange := x.node.Routes.Snapshot().Exchange(shard.TenantKey(tenant), name)
@@ -115,7 +122,8 @@ func (x *Metadata) Unroutable(tenant, exchange string) (c unroutable.Counts) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	logged := atomicptr.Load(&u.logged)
-	if c = logged.Of(id); u.sent != nil && !logged.Includes(u.sent) {
+	c = logged.Of(id)
+	if u.sent != nil && !logged.Includes(u.sent) {
 		if i, found := slices.BinarySearchFunc(u.sent.Increments, id, unroutable.Increment.Compare); found {
 			c.Add(u.sent.Increments[i].Counts)
 		}

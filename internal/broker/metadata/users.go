@@ -197,7 +197,9 @@ func (x *Metadata) SetPermission(client shard.Client, user, tenant, configure, w
 
 // ClearPermission removes a user's permissions in a tenant. Error: ErrUnknownUser.
 func (x *Metadata) ClearPermission(client shard.Client, user, tenant string, done func(error)) {
-	x.machine.proposeAccess(client, &access.ClearPermission{User: user, Tenant: shard.TenantKey(tenant)}, func(_ bool, err error) { done(err) })
+	x.machine.proposeAccess(client, &access.ClearPermission{User: user, Tenant: shard.TenantKey(tenant)}, func(_ bool, err error) {
+		done(err)
+	})
 }
 
 // SetTopicPermission limits the routing keys that a user may publish with and
@@ -242,7 +244,8 @@ func (m *machine) applyAccess(_ record.LogTime, payload []byte) error {
 	}
 	local := m.locals.Command()
 	created := false
-	if err = m.checkPermission(cmd); err == nil {
+	err = m.checkPermission(cmd)
+	if err == nil {
 		created, err = m.users.Apply(cmd)
 	}
 	if gone, ok := cmd.(*access.DeleteUser); ok && err == nil {

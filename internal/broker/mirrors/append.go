@@ -113,7 +113,8 @@ func addMissing(m *topic.Missing, next record.Offset, batch []byte, h *record.He
 	}
 	next = h.BaseOffset
 	skipTo := func(o record.Offset) {
-		if o = min(o, h.LastOffset()+1); o > next {
+		o = min(o, h.LastOffset()+1)
+		if o > next {
 			m.Add(next, o)
 			m.HighestID = record.EntryID{Time: id.Time, Seq: id.Seq + uint64(o-1-h.BaseOffset)}
 		}

@@ -95,7 +95,8 @@ func (q *recordsQuery) read(p *shard.Replica) (queued []topic.Span, err error) {
 	r, settings := &q.found, p.Partition().Settings()
 	*r = Records{Start: p.LogStartOffset(), High: p.HighWatermark(), Next: q.from}
 	epoch := p.EpochAt(q.from - 1)
-	if r.Diverged = q.from > r.High || q.lastEpoch >= 0 && epoch >= 0 && epoch != q.lastEpoch; r.Diverged {
+	r.Diverged = q.from > r.High || q.lastEpoch >= 0 && epoch >= 0 && epoch != q.lastEpoch
+	if r.Diverged {
 		return nil, nil
 	}
 	var res shard.Result
@@ -103,7 +104,8 @@ func (q *recordsQuery) read(p *shard.Replica) (queued []topic.Span, err error) {
 	if err := p.Read(&res, max(q.from, r.Start), r.High, q.maxBytes, true); err != nil {
 		return nil, err
 	}
-	if r.Batches, r.Next = bytes.Join(res.Buffers, nil), res.Next; len(r.Batches) == 0 {
+	r.Batches, r.Next = bytes.Join(res.Buffers, nil), res.Next
+	if len(r.Batches) == 0 {
 		r.Next = max(r.High, r.Start)
 	}
 	err = res.Walk(func(run *store.Run, h *record.Header, records []byte) (err error) {

@@ -8,7 +8,8 @@ func FuzzCompareStates(f *testing.F) {
 	f.Add([]byte(log+"\x02\x00"), []byte(log+"\x04\x00consumers"))
 	f.Fuzz(func(t *testing.T, here, there []byte) {
 		d, refusal := CompareStates(here, there)
-		if back, err := CompareStates(there, here); (err == nil) != (refusal == nil) || back != (StateDifference{d.DeletedThere, d.DeletedHere, d.Consumers}) {
+		back, err := CompareStates(there, here)
+		if (err == nil) != (refusal == nil) || back != (StateDifference{d.DeletedThere, d.DeletedHere, d.Consumers}) {
 			t.Errorf("got %v, %v, and swapped %v, %v", d, refusal, back, err)
 		}
 	})

@@ -87,7 +87,8 @@ func (x *Store) Connect(client shard.Client, c *Claim, done func(*Session, error
 // connect replaces the former connection's entry with next. After an error s.entry is still the former one.
 func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 	x, former := s.store, &s.entry
-	if s.Present = len(s.queues.kept) > 0 || !former.expired(x.now()); s.Present {
+	s.Present = len(s.queues.kept) > 0 || !former.expired(x.now())
+	if s.Present {
 		s.State = former.state
 	}
 	next.owner, next.since, next.state = s.id, x.now(), s.State
@@ -126,7 +127,8 @@ func (x *Store) DeleteSession(client shard.Client, tenant, clientID string, done
 	t, existed := x.newTakeover(client, sessionKey(tenant, clientID), done), false
 	t.discard, t.byOperator = true, true
 	t.check = func(f *found) error {
-		if existed = existed || f.version != 0 || len(f.queues.obsolete) > 0; !existed {
+		existed = existed || f.version != 0 || len(f.queues.obsolete) > 0
+		if !existed {
 			return ErrUnknownSession
 		}
 		return nil

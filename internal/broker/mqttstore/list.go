@@ -34,7 +34,8 @@ func (q *pageQuery) Request(f *codec.Fields) {
 
 func (q *pageQuery) Reply(f *codec.Fields) {
 	codec.List(f, &q.found, pageSteps, func(f *codec.Fields, n *items.Named) {
-		if f.String(&n.Name); f.Reading() {
+		f.String(&n.Name)
+		if f.Reading() {
 			n.Item = new(item.Item)
 		}
 		codec.Int(f, &n.Ends)
@@ -56,12 +57,14 @@ func (q *pageQuery) scan(id record.ShardID) (page []items.Named, next string) {
 		case !ok:
 			return page, ""
 		case q.filter != "" && !Matches(q.filter, n.Name):
-			if at.Name = skip(q.filter, n.Name); at.Name == "" {
+			at.Name = skip(q.filter, n.Name)
+			if at.Name == "" {
 				return page, ""
 			}
 			continue
 		case n.Live(now):
-			if size += len(n.Name) + len(n.Value) + pageOverhead; size > PageBytes && len(page) > 0 {
+			size += len(n.Name) + len(n.Value) + pageOverhead
+			if size > PageBytes && len(page) > 0 {
 				return page, n.Name
 			}
 			page = append(page, n)

@@ -130,5 +130,9 @@ func (x *Store) SetQueueExpiry(client shard.Client, tenant, queue string, d time
 	}
 	settings := *declared
 	settings.Expires = ms
-	x.meta.AlterQueue(client, t, &metadata.QueueChange{Was: t.ProtocolAttributes, ProtocolAttributes: t.ProtocolAttributes, Settings: &settings}, done)
+	x.meta.AlterQueue(client, t, &metadata.QueueChange{
+		Was:                t.ProtocolAttributes,
+		ProtocolAttributes: t.ProtocolAttributes,
+		Settings:           &settings,
+	}, done)
 }

@@ -63,7 +63,8 @@ func (x *Store) Retain(client shard.Client, tenant string, m *Retained, done fun
 		w.done = superseded.done
 	}
 	w.done = append(w.done, done)
-	if x.retaining[k] = nil; busy {
+	x.retaining[k] = nil
+	if busy {
 		x.retaining[k] = w
 	}
 	x.mu.Unlock()
@@ -77,7 +78,8 @@ func (x *Store) writeRetained(w *retainedWrite) {
 	finish := func(_ *item.Item, err error) {
 		x.mu.Lock()
 		next := x.retaining[w.put.Key]
-		if x.retaining[w.put.Key] = nil; next == nil {
+		x.retaining[w.put.Key] = nil
+		if next == nil {
 			delete(x.retaining, w.put.Key)
 		}
 		x.mu.Unlock()

@@ -56,7 +56,8 @@ func (s *Session) Save(state []byte, done func(error)) {
 	state = bytes.Clone(state)
 	s.writes.run(func(done func(error)) {
 		next := s.entry
-		switch next.state = state; {
+		next.state = state
+		switch {
 		case !next.connected:
 			done(ErrTakenOver)
 		case len(next.encode()) > MaxBytes:
@@ -76,7 +77,8 @@ func (s *Session) Save(state []byte, done func(error)) {
 func (s *Session) End(expiry time.Duration, publishWill bool, done func()) {
 	x, answer := s.store, sync.OnceFunc(done)
 	x.mu.Lock()
-	if s.onEvict, s.ended = nil, true; x.connected[s.key] == s {
+	s.onEvict, s.ended = nil, true
+	if x.connected[s.key] == s {
 		delete(x.connected, s.key)
 	}
 	delete(x.withholding, s)

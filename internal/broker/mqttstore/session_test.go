@@ -44,13 +44,15 @@ func (n *node) wrap(other *brokertest.Node) *node {
 func (n *node) must(err error) { n.t.Helper(); n.expectError(nil, err) }
 
 func (n *node) expectError(want, got error) {
-	if n.t.Helper(); !errors.Is(got, want) {
+	n.t.Helper()
+	if !errors.Is(got, want) {
 		n.t.Fatalf("error %v, want %v", got, want)
 	}
 }
 
 func (n *node) expectWills(want int) {
-	if n.t.Helper(); len(*n.wills) != want {
+	n.t.Helper()
+	if len(*n.wills) != want {
 		n.t.Fatalf("%d wills are published, want %d", len(*n.wills), want)
 	}
 }
@@ -65,11 +67,13 @@ type connection struct {
 
 func (n *node) tryConnect(claim mqttstore.Claim) (*connection, error) {
 	c := &connection{n: n}
-	if claim.ClientID = cmp.Or(claim.ClientID, "d"); claim.Authorize == nil {
+	claim.ClientID = cmp.Or(claim.ClientID, "d")
+	if claim.Authorize == nil {
 		claim.Authorize = func(access.Action, string) error { return nil }
 	}
 	claim.Evict = func(reason error) {
-		if c.evicted = reason; !c.hung {
+		c.evicted = reason
+		if !c.hung {
 			c.End(claim.Expiry, true, func() {})
 		}
 	}
@@ -116,11 +120,13 @@ func TestTakeover(t *testing.T) {
 				if old.Present || c.Present != test.resumes || kept != test.resumes || (string(c.State) == "state") != test.resumes {
 					t.Fatalf("present %t, state %q, queue %t", c.Present, c.State, kept)
 				}
-				if gateway.MustDeclare(queueName); hung {
+				gateway.MustDeclare(queueName)
+				if hung {
 					old.end(0, true)
 				}
 				n.Advance(61 * time.Second)
-				if n.expectWills(test.wills); n.Queue("", queueName) == nil || c.evicted != nil {
+				n.expectWills(test.wills)
+				if n.Queue("", queueName) == nil || c.evicted != nil {
 					t.Error("the former owner has harmed its successor")
 				}
 			})
@@ -190,7 +196,8 @@ func TestStateLastsAsLongAsTheQueue(t *testing.T) {
 	n.Advance(15 * time.Second)
 	n = n.wrap(n.Crash(false))
 	n.Advance(10 * time.Second)
-	if c = n.connect(claim); !c.Present || string(c.State) != "state" {
+	c = n.connect(claim)
+	if !c.Present || string(c.State) != "state" {
 		t.Fatalf("present %t, state %q", c.Present, c.State)
 	}
 	c.end(claim.Expiry, false)
@@ -203,7 +210,8 @@ func TestStateLastsAsLongAsTheQueue(t *testing.T) {
 func TestConnectAwaitsTheWill(t *testing.T) {
 	n, attempts, published := start(t), 0, false
 	n.MQTT.PublishWillsWith(func(_ *mqttstore.DueWill, done func(error)) {
-		if attempts++; attempts == 1 {
+		attempts++
+		if attempts == 1 {
 			done(replica.ErrBusy)
 			return
 		}
@@ -211,7 +219,8 @@ func TestConnectAwaitsTheWill(t *testing.T) {
 	})
 	n.connect(mqttstore.Claim{Will: &mqttstore.Will{}}).end(0, true)
 	n.Advance(500 * time.Millisecond)
-	if n.connect(mqttstore.Claim{}); !published || attempts != 2 {
+	n.connect(mqttstore.Claim{})
+	if !published || attempts != 2 {
 		t.Errorf("published %t, after %d attempts", published, attempts)
 	}
 }
@@ -291,7 +300,8 @@ func TestAShortenedSessionTakesItsQueueAlong(t *testing.T) {
 	n := start(t)
 	n.MustDeclare(queueName)
 	n.connect(mqttstore.Claim{Expiry: time.Hour}).end(5*time.Second, false)
-	if n.Advance(10 * time.Second); n.Queue("", queueName) != nil {
+	n.Advance(10 * time.Second)
+	if n.Queue("", queueName) != nil {
 		t.Error("the queue would resume the expired session")
 	}
 }

@@ -93,7 +93,8 @@ func (h *Hub) mark(node record.NodeID, cancel <-chan struct{}) error {
 		h.o.Marks.Raise(node, at, func(err error) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			if m.durable, m.err = err == nil, err; err != nil && h.markings[node] == m {
+			m.durable, m.err = err == nil, err
+			if err != nil && h.markings[node] == m {
 				delete(h.markings, node)
 			}
 			close(m.ended)

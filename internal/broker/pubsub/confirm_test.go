@@ -85,10 +85,12 @@ func TestConfirmWaitsForEachMessageOrTheReportOfItsLoss(t *testing.T) {
 			}
 		},
 	} {
-		if step(); n.confirmed(1) {
+		step()
+		if n.confirmed(1) {
 			t.Errorf("a message that is %s is confirmed", name)
 		}
-		if n.settle(); !n.confirmed(1) {
+		n.settle()
+		if !n.confirmed(1) {
 			t.Errorf("a message that was %s stays unconfirmed", name)
 		}
 	}

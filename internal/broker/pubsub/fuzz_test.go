@@ -15,7 +15,8 @@ func FuzzOperation(f *testing.F) {
 		r := codec.NewReader(b)
 		if x := readOperation(&r); r.Err() == nil {
 			short := codec.NewReader(b[:len(b)-r.Len()-1])
-			if readOperation(&short); short.Err() == nil || x.key.kind >= numKinds {
+			readOperation(&short)
+			if short.Err() == nil || x.key.kind >= numKinds {
 				t.Errorf("got %+v; without the last byte, %v", x, short.Err())
 			}
 		}

@@ -162,7 +162,8 @@ func (h *Hub) Close() {
 	h.inbox.close()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.closed = true; h.probing != nil {
+	h.closed = true
+	if h.probing != nil {
 		h.probing.Stop()
 	}
 	for len(h.peers) > 0 {
@@ -272,7 +273,8 @@ func (h *Hub) entry(k key) *entry {
 	e := h.entries[k]
 	if e == nil {
 		e = &entry{key: k}
-		if h.entries[k] = e; k.kind == Pattern {
+		h.entries[k] = e
+		if k.kind == Pattern {
 			e.pattern, h.patterns = glob.Compile(k.name), append(h.patterns, e)
 		}
 	}
@@ -284,7 +286,8 @@ func (h *Hub) prune(e *entry) {
 	if len(e.local)+len(e.remote) > 0 {
 		return
 	}
-	if delete(h.entries, e.key); e.kind == Pattern {
+	delete(h.entries, e.key)
+	if e.kind == Pattern {
 		h.patterns = slices.DeleteFunc(h.patterns, func(other *entry) bool { return other == e })
 	}
 }

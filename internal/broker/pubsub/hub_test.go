@@ -137,16 +137,22 @@ func (n *network) expect(c *client, want ...string) {
 
 func TestMessagesGoInOrderOnlyToNodesWithSubscribers(t *testing.T) {
 	n := newNetwork(t, 3)
-	if n.settle(); len(n.sent) > 0 {
+	n.settle()
+	if len(n.sent) > 0 {
 		t.Errorf("unused hubs have sent %v", n.sent)
 	}
 	byName, byPattern := n.subscribe(2, "", Channel, "news"), n.subscribe(2, "", Pattern, "n*")
-	strangers := []*client{n.subscribe(3, "other", Channel, "news"), n.subscribe(1, "other", Pattern, "*"), n.subscribe(3, "", ShardChannel, "news")}
+	strangers := []*client{
+		n.subscribe(3, "other", Channel, "news"),
+		n.subscribe(1, "other", Pattern, "*"),
+		n.subscribe(3, "", ShardChannel, "news"),
+	}
 	n.settle()
 	clear(n.sent)
 	var want []string
 	for i := range 1000 {
-		if want = append(want, fmt.Sprint(i)); n.publish(1, "news", want[i]) != 2 {
+		want = append(want, fmt.Sprint(i))
+		if n.publish(1, "news", want[i]) != 2 {
 			t.Fatal("the subscribers are miscounted")
 		}
 	}
@@ -164,7 +170,8 @@ func TestMessagesGoInOrderOnlyToNodesWithSubscribers(t *testing.T) {
 	}
 	byName.Close()
 	byPattern.Close()
-	if n.settle(); n.publish(1, "news", "") != 0 || n.hubs[1].Patterns("") != 0 || n.hubs[2].Stats() != (Stats{}) {
+	n.settle()
+	if n.publish(1, "news", "") != 0 || n.hubs[1].Patterns("") != 0 || n.hubs[2].Stats() != (Stats{}) {
 		t.Errorf("subscriptions are left: %v", n.hubs[1].List())
 	}
 }
@@ -173,10 +180,12 @@ func TestSyncWaitsForEveryConnectedNode(t *testing.T) {
 	n := newNetwork(t, 3)
 	n.frozen = 3
 	n.subscribe(1, "", Channel, "a")
-	if n.settle(); n.synced(1) {
+	n.settle()
+	if n.synced(1) {
 		t.Error("confirmed before node 3 knows")
 	}
-	if n.hubs[1].Linked(3, false); !n.synced(1) {
+	n.hubs[1].Linked(3, false)
+	if !n.synced(1) {
 		t.Error("waits for a node that has gone")
 	}
 }
@@ -271,7 +280,8 @@ func TestSubscribersOfASlowNodeAreDropped(t *testing.T) {
 			n.settle()
 		}
 		_, used := n.hubs[1].o.Budget.Usage()
-		if used.Reserved < testBudget/backlogDivisor/2 || used.Reserved > testBudget/backlogDivisor+2*windowBytes || len(healthy.got) != 2*maxLost {
+		if used.Reserved < testBudget/backlogDivisor/2 ||
+			used.Reserved > testBudget/backlogDivisor+2*windowBytes || len(healthy.got) != 2*maxLost {
 			t.Errorf("%d bytes are reserved, and the other node got %d messages", used.Reserved, len(healthy.got))
 		}
 		n.frozen = 0
@@ -279,7 +289,8 @@ func TestSubscribersOfASlowNodeAreDropped(t *testing.T) {
 		if slow.got[len(slow.got)-1] != "slow_node:1" || (len(idle.got) > 0) != (channels > maxLost) {
 			t.Errorf("with %d channels, the subscribers last got %q and %q", channels, slow.got[len(slow.got)-1], idle.got)
 		}
-		if _, used = n.hubs[1].o.Budget.Usage(); used.Reserved != 0 {
+		_, used = n.hubs[1].o.Budget.Usage()
+		if used.Reserved != 0 {
 			t.Errorf("%d bytes stay reserved", used.Reserved)
 		}
 	}
@@ -311,7 +322,8 @@ func TestLimits(t *testing.T) {
 		t.Errorf("beyond the node's memory: %v", err)
 	}
 	inner := strings.Repeat("?", maxInner)
-	if fits, longer := subscribe(Pattern, "*"+inner+"*", 1), subscribe(Pattern, "*"+inner+"b*", 1); fits != nil || !errors.Is(longer, ErrLimit) || h.Patterns("") != 1 {
+	fits, longer := subscribe(Pattern, "*"+inner+"*", 1), subscribe(Pattern, "*"+inner+"b*", 1)
+	if fits != nil || !errors.Is(longer, ErrLimit) || h.Patterns("") != 1 {
 		t.Errorf("the longest part between stars: %v; a longer one: %v; %d patterns", fits, longer, h.Patterns(""))
 	}
 }
@@ -361,7 +373,8 @@ func TestPermissionIsCheckedOnceForAllPatterns(t *testing.T) {
 	checks, version := 0, uint64(0)
 	n.hubs[1].o.AccessVersion = func() uint64 { return version }
 	n.hubs[1].o.Authorize = func(who access.Principal, _ access.Action, r access.Resource) error {
-		if checks++; r.Name != "open" || version == 1 || who.Name != "" {
+		checks++
+		if r.Name != "open" || version == 1 || who.Name != "" {
 			return errors.New("denied")
 		}
 		return nil
@@ -378,7 +391,8 @@ func TestPermissionIsCheckedOnceForAllPatterns(t *testing.T) {
 	n.publish(1, "open", "b")
 	c.SetPrincipal(access.Principal{Name: "other"})
 	n.publish(1, "open", "another user")
-	if n.expect(c, "a", "a", "b", "b"); checks != 5 {
+	n.expect(c, "a", "a", "b", "b")
+	if checks != 5 {
 		t.Errorf("%d checks for 5 messages", checks)
 	}
 }
@@ -391,7 +405,11 @@ func TestWireFormat(t *testing.T) {
 	for _, p := range n.packets {
 		got = append(got, fmt.Sprintf("%x", p.body))
 	}
-	want := []string{"300100000000000000" + "040701000003", "300200000000000000" + "0201017402612a01", "300300000000000000" + "010000026368026869"}
+	want := []string{
+		"300100000000000000" + "040701000003",
+		"300200000000000000" + "0201017402612a01",
+		"300300000000000000" + "010000026368026869",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

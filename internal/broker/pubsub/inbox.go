@@ -115,7 +115,8 @@ func (h *Hub) handle(x received) {
 	if p != nil && p.connection != x.connection {
 		p = nil
 	}
-	if h.active = true; x.body[0] == msgBatch {
+	h.active = true
+	if x.body[0] == msgBatch {
 		if err := h.applyBatch(x.from, p, sequenceOf(x.body), x.body[headerSize:]); err != nil {
 			h.o.Logger.Warn("cannot decode a message from another node", "node", uint64(x.from), "error", err)
 			return
@@ -159,7 +160,8 @@ func (h *Hub) applyBatch(from record.NodeID, p *peer, sequence uint64, batch []b
 		case x.op == opLeave:
 			last := h.incarnationOf(from)
 			last.noteStop(last.number, h.o.Clock.Mono())
-			if last.running = false; p != nil {
+			last.running = false
+			if p != nil {
 				p.left = true
 			}
 		case p == nil:
@@ -203,7 +205,8 @@ func (h *Hub) dropSubscribedBy(t time.Duration, why Reason, node record.NodeID) 
 
 // setRemote sets the number of an entry's subscribers at a peer.
 func (h *Hub) setRemote(e *entry, p *peer, count int) {
-	if e.remote = slices.DeleteFunc(e.remote, func(r remoteCount) bool { return r.peer == p }); count > 0 {
+	e.remote = slices.DeleteFunc(e.remote, func(r remoteCount) bool { return r.peer == p })
+	if count > 0 {
 		e.remote = append(e.remote, remoteCount{p, count})
 	}
 	h.prune(e)

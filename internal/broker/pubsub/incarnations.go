@@ -95,7 +95,8 @@ func (h *Hub) startAbsence(node record.NodeID) {
 			if last.absence != timer { // the node is back, and reports its losses
 				return
 			}
-			if last.absence = nil; missed {
+			last.absence = nil
+			if missed {
 				h.dropSubscribedBy(h.o.Clock.Mono(), NodeAbsent, node)
 			} else if !h.o.IsRetired(node) {
 				h.startAbsence(node)

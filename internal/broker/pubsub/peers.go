@@ -138,7 +138,8 @@ func (h *Hub) countChanged(k key) {
 		if p.sendTable {
 			continue
 		}
-		if p.changed[k] = struct{}{}; len(p.changed) > h.stats.Names.Total()+maxChanged {
+		p.changed[k] = struct{}{}
+		if len(p.changed) > h.stats.Names.Total()+maxChanged {
 			p.sendTable = true
 		}
 	}
@@ -246,7 +247,8 @@ func (h *Hub) controlBatch(p *peer) []byte {
 func (h *Hub) send(p *peer, b batch) bool {
 	h.sequence++
 	b.sequence = h.sequence
-	if setSequence(b.body, b.sequence); !h.links.Work(p.id, 0, stream, b.body) {
+	setSequence(b.body, b.sequence)
+	if !h.links.Work(p.id, 0, stream, b.body) {
 		return false
 	}
 	p.inFlight = append(p.inFlight, b)
@@ -278,7 +280,8 @@ func (h *Hub) handleAck(p *peer, sequence uint64) {
 		p.inFlightBytes -= len(b.body)
 		p.confirmed, p.received, p.progressed = max(p.confirmed, b.version), max(p.received, b.covers), true
 	}
-	if p.inFlight = slices.Delete(p.inFlight, 0, n); p.confirmed != confirmed || p.received != received {
+	p.inFlight = slices.Delete(p.inFlight, 0, n)
+	if p.confirmed != confirmed || p.received != received {
 		h.acknowledged.Notify()
 	}
 }

@@ -52,13 +52,15 @@ func (h *Hub) charge(u user, e *entry) (*share, error) {
 // refund undoes charge.
 func (h *Hub) refund(s *share, e *entry) {
 	if e.kind == Pattern {
-		if s.patterns[e]--; s.patterns[e] == 0 {
+		s.patterns[e]--
+		if s.patterns[e] == 0 {
 			delete(s.patterns, e)
 		}
 	}
 	cost := s.cost(e)
 	h.tableBytes -= cost
-	if s.bytes -= cost; s.bytes == 0 {
+	s.bytes -= cost
+	if s.bytes == 0 {
 		delete(h.shares, s.user)
 	}
 }

@@ -152,7 +152,8 @@ func (s *Subscriber) Subscribe(kind Kind, names []string) ([]Change, error) {
 	return changes, nil
 }
 
-var errTooMany = fmt.Errorf("%w: a connection may have %d subscriptions, %d of them to patterns", ErrLimit, maxSubscriptions, maxOwnPatterns)
+var errTooMany = fmt.Errorf("%w: a connection may have %d subscriptions, %d of them to patterns",
+	ErrLimit, maxSubscriptions, maxOwnPatterns)
 
 // tryAdd adds a subscription if the limits allow it.
 func (s *Subscriber) tryAdd(k key) (*subscription, error) {
@@ -199,10 +200,12 @@ func (s *Subscriber) remove(x *subscription) {
 	e.local[last].index = x.index
 	e.local[x.index] = e.local[last]
 	e.local[last] = nil
-	if e.local = e.local[:last]; last == 0 {
+	e.local = e.local[:last]
+	if last == 0 {
 		h.stats.Names[e.kind]--
 	}
-	if delete(s.subscriptions[e.kind], e.name); s.counts().Total() == 0 {
+	delete(s.subscriptions[e.kind], e.name)
+	if s.counts().Total() == 0 {
 		h.stats.Subscribers--
 	}
 	h.refund(x.charged, e)

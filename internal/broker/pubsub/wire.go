@@ -89,7 +89,8 @@ type operation struct {
 }
 
 func readOperation(r *codec.Reader) (x operation) {
-	switch x.op = r.Byte(); x.op {
+	x.op = r.Byte()
+	switch x.op {
 	case opTable, opAskTable, opLeave:
 		return x
 	case opLostAny:

@@ -48,7 +48,8 @@ func (d *dispatcher) measureBodies() {
 		measured, err := d.queue.bodyBytes(ranges)
 		d.q.shard.Post(func() {
 			d.q.shard.Expect(-1)
-			switch d.bodies.running = false; {
+			d.bodies.running = false
+			switch {
 			case d.closed:
 			case err != nil:
 				d.readFailed(ranges[0].First, err)
@@ -67,7 +68,11 @@ func (q *Queue) bodyBytes(ranges []lease.Range) (total int64, err error) {
 	var r readBuffer
 	defer r.release()
 	for from := record.Offset(0); len(ranges) > 0 && !q.owner.shard.Closed(); from = r.next {
-		l := readRequest{from: max(from, ranges[0].First, q.part.LastReplica().LogStartOffset()), limit: ranges[len(ranges)-1].Last + 1, size: diskReadBytes}
+		l := readRequest{
+			from:  max(from, ranges[0].First, q.part.LastReplica().LogStartOffset()),
+			limit: ranges[len(ranges)-1].Last + 1,
+			size:  diskReadBytes,
+		}
 		if l.from >= l.limit {
 			break
 		}

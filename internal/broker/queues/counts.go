@@ -73,7 +73,8 @@ func (q *shardQueues) scheduleCounts(d *dispatcher) {
 		return
 	}
 	d.countsChanged = true
-	if q.countsChanged = append(q.countsChanged, d); len(q.countsChanged) == 1 {
+	q.countsChanged = append(q.countsChanged, d)
+	if len(q.countsChanged) == 1 {
 		q.clock.AfterFunc(countsInterval, func() { q.shard.Post(q.sendCounts) })
 	}
 }
@@ -81,7 +82,8 @@ func (q *shardQueues) scheduleCounts(d *dispatcher) {
 func (q *shardQueues) sendCounts() {
 	var body []byte
 	for _, d := range q.countsChanged {
-		if d.countsChanged = false; !d.closed {
+		d.countsChanged = false
+		if !d.closed {
 			body = d.queue.appendCounts(codec.AppendUvarint(body, d.part.ID()))
 		}
 	}

@@ -100,7 +100,8 @@ func (q *Queue) checkDead(dead lease.Dead, firstTimedLease record.LogTime, annot
 	router := x.NewRouter(q.Tenant())
 	router.Inside()
 	annotated := deadletter.WithAnnotations(&rec.record, annotations)
-	out, targets, err := deadLetter(router, q, settings, annotated, dead.Reason, firstTimedLease, record.LogTime(x.node.Clock.Now().UnixMilli()))
+	out, targets, err := deadLetter(router, q, settings, annotated, dead.Reason,
+		firstTimedLease, record.LogTime(x.node.Clock.Now().UnixMilli()))
 	if err == nil {
 		_, err = checkLetter(&out, targets)
 	}

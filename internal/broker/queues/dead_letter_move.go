@@ -120,7 +120,8 @@ func (q *shardQueues) applyMove(e *replica.Entry, kind shard.Kind, payload []byt
 	}
 	deleted := q.deletedTargetsOf(m)
 	if local != nil {
-		if local.Result = true; m.counted && len(deleted) > 0 {
+		local.Result = true
+		if m.counted && len(deleted) > 0 {
 			local.Result = deleted
 		}
 	}

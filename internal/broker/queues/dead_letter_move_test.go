@@ -11,9 +11,13 @@ import (
 
 func FuzzMove(f *testing.F) {
 	f.Add((&move{source: 3, settles: true, letters: []movedLetter{
-		{number: 1, bytes: 5, targets: []shard.Target{{Partition: 7, Priority: 0}, {Partition: 1 << 40, Priority: 9}}, bodySize: 4, batch: []byte("batch")}, {number: 2},
+		{number: 1, bytes: 5, targets: []shard.Target{{Partition: 7, Priority: 0}, {Partition: 1 << 40, Priority: 9}}, bodySize: 4, batch: []byte("batch")},
+		{number: 2},
 	}}).appendTo(nil), false)
-	f.Add((&move{source: 1 << 60, letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Priority: 255}}}}}).appendTo(nil), false)
+	f.Add((&move{
+		source:  1 << 60,
+		letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Priority: 255}}}},
+	}).appendTo(nil), false)
 	f.Add((&move{source: 3, counted: true, letters: []movedLetter{{number: 1, delivery: lease.DeliveredTo(9)}}}).appendTo(nil), true)
 	f.Fuzz(func(t *testing.T, b []byte, counted bool) {
 		m, err := decodeMove((&move{counted: counted}).kind(), b)

@@ -47,11 +47,16 @@ func (d *dispatcher) transferDead() {
 	if d.part.Topic() == nil {
 		return // shardQueues.Named resumes once the topic is known
 	}
-	t := &deadLetterTransfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true, counted: d.q.state.Accounting()}}
+	t := &deadLetterTransfer{
+		d:     d,
+		moves: map[record.ShardID]*move{},
+		own:   &move{source: d.part.ID(), settles: true, counted: d.q.state.Accounting()},
+	}
 	total := 0
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
 		if d.Set().Settled(dead.Offset) { // a client has deleted it just as it was dead-lettered, and the log may lack it by now
-			t.deaths, t.sizes, t.deliveries = append(t.deaths, dead), append(t.sizes, 0), append(t.deliveries, lease.Delivery{Outcome: removal.Dropped})
+			t.deaths, t.sizes, t.deliveries =
+				append(t.deaths, dead), append(t.sizes, 0), append(t.deliveries, lease.Delivery{Outcome: removal.Dropped})
 			continue
 		}
 		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
@@ -65,7 +70,8 @@ func (d *dispatcher) transferDead() {
 		if err != nil && len(t.deaths) == 0 {
 			d.holdRefused(dead.Offset, err)
 		}
-		if total += n; err != nil || total > transferBytes {
+		total += n
+		if err != nil || total > transferBytes {
 			break
 		}
 	}
@@ -73,7 +79,8 @@ func (d *dispatcher) transferDead() {
 	if len(t.deaths) == 0 {
 		return
 	}
-	if d.transferring, d.refusalLogged = true, false; t.err != nil {
+	d.transferring, d.refusalLogged = true, false
+	if t.err != nil {
 		t.retry(t.err)
 		return
 	}
@@ -108,7 +115,8 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 		return 0, err
 	}
 	route := &shard.Letter{To: partitionsOf(letter.targets), AtLeastOnce: d.queue.atLeastOnce(settings)}
-	if t.first = cmp.Or(t.first, route); !route.MayFollow(t.first) {
+	t.first = cmp.Or(t.first, route)
+	if !route.MayFollow(t.first) {
 		return 0, errOtherTargets
 	}
 	switch {
@@ -128,7 +136,8 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 		}
 		m, number := t.own, dead.Number
 		if id := q.part.Shard(); id != d.part.Shard() {
-			if m, number = t.moves[id], d.q.shard.LetterNumber(number); m == nil {
+			m, number = t.moves[id], d.q.shard.LetterNumber(number)
+			if m == nil {
 				m = &move{source: d.part.ID(), counted: t.own.counted}
 				t.moves[id] = m
 			}
@@ -272,7 +281,8 @@ func (t *deadLetterTransfer) send() {
 // settles the dead letters.
 func (t *deadLetterTransfer) answered(err error) {
 	t.err = errors.Join(t.err, err)
-	if t.unanswered--; t.unanswered > 0 || t.d.closed {
+	t.unanswered--
+	if t.unanswered > 0 || t.d.closed {
 		return
 	}
 	if t.err != nil {
@@ -341,7 +351,11 @@ func (d *dispatcher) Rejected(batch []byte) {
 		letter, err := d.buildDeadLetter(&rec, lease.Dead{Reason: lease.MaxLength})
 		if err == nil && len(letter.targets) > 0 {
 			d.q.all.Publish(&Publish{
-				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Schemas: shard.SkipSchemas, Done: func(*Publish) {},
+				Batch:   letter.batch,
+				Targets: letter.targets,
+				Info:    BatchInfo{Bytes: letter.bodySize},
+				Schemas: shard.SkipSchemas,
+				Done:    func(*Publish) {},
 			})
 		}
 		if errors.Is(err, errNoTarget) { // the publisher has been refused, and still has the message

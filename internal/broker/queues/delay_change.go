@@ -25,7 +25,8 @@ func (q *shardQueues) shiftDelayed(set *lease.Set, to *lease.Settings) {
 		return e.Partition == set.ID() && set.Attempts(e.Offset) == 0
 	})
 	for _, e := range delayed {
-		if e.At += record.LogTime(to.Delay - from); e.At > now {
+		e.At += record.LogTime(to.Delay - from)
+		if e.At > now {
 			q.schedule.Add(e)
 		} else {
 			q.releaseScheduled(e)

@@ -318,7 +318,8 @@ func (d *dispatcher) deliver(w lease.Want, f *bufferedRecord) bool {
 		d.ReceiveServed()
 	}
 	if len(d.requests) > 0 {
-		if get = d.requests[0]; get.receive != nil {
+		get = d.requests[0]
+		if get.receive != nil {
 			d.leaseTo(get, w, f)
 			return true
 		}
@@ -487,7 +488,8 @@ func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime 
 		}
 		// Records reach the maximum age in offset order, so a later record cannot expire by age
 		// before the cached one.
-		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) && (head.deadline > now || d.q.holds(head.ttl)) {
+		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) &&
+			(head.deadline > now || d.q.holds(head.ttl)) {
 			return head.deadline
 		}
 		f, ok := d.find(w)

@@ -158,7 +158,13 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 	f.apply(shard.KindTopic, new(topic.StartAccounting).AppendTo(nil)) // the leader would propose it to a real group
 	unleased, _ := topic.NewSettings(nil)
 	n.Show(&shard.Topic{Name: "work", ID: 1, UUID: [16]byte{1}, Settings: unleased, Partitions: []*shard.Partition{f.Partition(underTest)}})
-	n.Show(&shard.Topic{Name: "dead", ID: 2, UUID: [16]byte{2}, Settings: unleased, Partitions: []*shard.Partition{n.Handle(elsewhere, n.Shard(2))}})
+	n.Show(&shard.Topic{
+		Name:       "dead",
+		ID:         2,
+		UUID:       [16]byte{2},
+		Settings:   unleased,
+		Partitions: []*shard.Partition{n.Handle(elsewhere, n.Shard(2))},
+	})
 	f.LeaderChanged(true, 1, 3)
 	f.run()
 	return f, f.queues.of(f.Partition(underTest))
@@ -216,7 +222,10 @@ func (f *fakeShard) put(values ...string) {
 			f.tb.Fatal(err)
 		}
 		f.letter++
-		m := move{source: 99, letters: []movedLetter{{number: f.letter, targets: []shard.Target{{Partition: underTest}}, bodySize: int64(len(v)), batch: batch}}}
+		m := move{
+			source:  99,
+			letters: []movedLetter{{number: f.letter, targets: []shard.Target{{Partition: underTest}}, bodySize: int64(len(v)), batch: batch}},
+		}
 		f.apply(shard.KindMove, m.appendTo(nil))
 	}
 }
@@ -330,7 +339,8 @@ func TestStrictQueueContinuesAfterPendingDeliveries(t *testing.T) {
 	f, q := lead(t, func(s *QueueSettings) { s.SingleActive = true })
 	c := f.consume(q, -1)
 	f.put(slices.Repeat([]string{strings.Repeat("x", maxPendingBytes/8)}, 10)...)
-	if f.commit(); len(c.got) != 10 {
+	f.commit()
+	if len(c.got) != 10 {
 		t.Errorf("%d of 10 records were delivered", len(c.got))
 	}
 }

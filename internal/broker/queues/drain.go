@@ -35,7 +35,8 @@ func (d *dispatcher) drain() {
 	if s.Below == 0 || d.drainPending || d.txns.searching || !d.q.shard.Leads() {
 		return
 	}
-	if d.drainState = DrainRuns; d.Set().DeadLettering() >= maxDeadLetters {
+	d.drainState = DrainRuns
+	if d.Set().DeadLettering() >= maxDeadLetters {
 		return
 	}
 	d.BeginReceive() // allow several records of one message group

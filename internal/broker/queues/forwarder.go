@@ -125,7 +125,8 @@ func (f *forwarder) send(typ msgType, number uint64, body []byte) bool {
 
 // leaderChanged switches to a new leader, or to the same one after contact was lost.
 func (f *forwarder) leaderChanged(leader record.NodeID, term record.Term) {
-	if f.leader = leader; leader != 0 {
+	f.leader = leader
+	if leader != 0 {
 		f.term = term
 	}
 	f.reattach()
@@ -212,7 +213,8 @@ func (f *forwarder) unregister(c *Consumer) {
 	}
 	delete(f.consumers, c.number)
 	s := c.spec.Session
-	if f.sessions[s] = slices.DeleteFunc(f.sessions[s], func(o *Consumer) bool { return o == c }); len(f.sessions[s]) == 0 {
+	f.sessions[s] = slices.DeleteFunc(f.sessions[s], func(o *Consumer) bool { return o == c })
+	if len(f.sessions[s]) == 0 {
 		delete(f.sessions, s)
 	}
 	c.endDrain()

@@ -83,7 +83,8 @@ func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, annotations []b
 	}
 	c.background = done == nil
 	c.done = func(_ *codec.Reader, err error) {
-		if f.drop(s, ids); done != nil {
+		f.drop(s, ids)
+		if done != nil {
 			done(err)
 		}
 	}
@@ -161,7 +162,8 @@ func (f *forwarder) endSession(s *Session, done func()) {
 		return
 	}
 	c := &call{typ: reqCloseSession, body: codec.AppendUvarint(nil, s.number), local: local, done: func(*codec.Reader, error) { done() }}
-	if f.run(c); !c.sent && !f.q.shard.Leads() && !f.q.shard.Closed() {
+	f.run(c)
+	if !c.sent && !f.q.shard.Leads() && !f.q.shard.Closed() {
 		done() // no leader is reachable: the call stays pending, but the caller does not wait
 		done = func() {}
 	}

@@ -117,7 +117,8 @@ func (x *Queues) deleteUnused(q *Queue, used func() bool) {
 	}
 	q.seal(&sealRequest{DeleteIf{Unused: true}, deletion, used}, func(had Contents, err error) {
 		if err == nil && used != nil && had.Held > 0 {
-			x.node.Log.Info("an unused queue has expired with its messages", "vhost", route.TenantName(t.Tenant), "queue", t.Name, "messages", had.Held)
+			x.node.Log.Info("an unused queue has expired with its messages",
+				"vhost", route.TenantName(t.Tenant), "queue", t.Name, "messages", had.Held)
 		}
 	})
 }

@@ -68,7 +68,12 @@ func (q *Queue) assumeDelivered(priority uint8, below record.Offset) {
 func (q *Queue) appendCopied(e *replica.Entry, a *shard.AppendedBatch) {
 	from := a.Origin
 	delay := max(int64(from.Due-e.Now), 0)
-	q.owner.state.AppendCopied(q.set, lease.Batch{Range: lease.Range{First: a.First, Last: a.Last}, TTL: from.TTL, Bytes: from.BodyBytes, Delay: delay})
+	q.owner.state.AppendCopied(q.set, lease.Batch{
+		Range: lease.Range{First: a.First, Last: a.Last},
+		TTL:   from.TTL,
+		Bytes: from.BodyBytes,
+		Delay: delay,
+	})
 	q.assumeDelivered(a.Priority, a.Last+1)
 	q.schedule(e, a, delay)
 }
@@ -86,7 +91,8 @@ func (q *shardQueues) DescribeRecords(id record.PartitionID, batches []topic.Spa
 			return err
 		}
 		delayed, others := x.set.Delayed(lease.Range(b))
-		if total += delayed; delayed > 0 && others == 0 {
+		total += delayed
+		if delayed > 0 && others == 0 {
 			waiting = append(waiting, i)
 		}
 	}

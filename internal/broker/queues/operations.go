@@ -285,7 +285,8 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	// rest returns spec with the wait that remains. A wait that began anew at each leader would outlast callTimeout.
 	rest := func() *ReceiveSpec {
 		r := *spec
-		if r.Wait = max(end-q.owner.clock.Mono(), 0); stopped {
+		r.Wait = max(end-q.owner.clock.Mono(), 0)
+		if stopped {
 			r.Wait = 0
 		}
 		return &r

@@ -116,7 +116,8 @@ func (d *dispatcher) deliverConfirmed() {
 			return
 		}
 		h.list[0] = nil
-		if h.list = h.list[1:]; len(h.list) == 0 {
+		h.list = h.list[1:]
+		if len(h.list) == 0 {
 			h.list = nil
 		}
 		h.size -= x.size

@@ -88,8 +88,16 @@ func (q *shardQueues) attach(from record.NodeID, incarnation, round uint64, r *c
 		p.end()
 	}
 	if p == nil || p.ended {
-		p = &proxy{q: q, from: from, incarnation: incarnation, sessions: map[uint64]*Session{}, consumers: map[uint64]*remoteConsumer{}, receives: map[uint64]func(){}}
-		if q.proxies[from] = p; !q.all.node.Connected(from) {
+		p = &proxy{
+			q:           q,
+			from:        from,
+			incarnation: incarnation,
+			sessions:    map[uint64]*Session{},
+			consumers:   map[uint64]*remoteConsumer{},
+			receives:    map[uint64]func(){},
+		}
+		q.proxies[from] = p
+		if !q.all.node.Connected(from) {
 			p.connectionChanged(false)
 		}
 	}
@@ -116,7 +124,8 @@ func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []session
 		// Withdraw the consumer's credit: the node resends reqConsume next, with the remaining
 		// credit, and repeats an unanswered reqDrain.
 		p.consumers[n].c.creditDrain = nil
-		if p.consumers[n].c.limit(0); !consumers[n] {
+		p.consumers[n].c.limit(0)
+		if !consumers[n] {
 			p.cancel(n)
 		}
 	}
@@ -183,7 +192,8 @@ func (p *proxy) send(typ msgType, number uint64, body []byte) {
 	p.reattachDue = true
 	p.q.clock.AfterFunc(reattachDelay, func() {
 		p.q.shard.Post(func() {
-			if p.reattachDue = false; !p.ended && p.q.proxies[p.from] == p {
+			p.reattachDue = false
+			if !p.ended && p.q.proxies[p.from] == p {
 				p.send(respReattach, 0, nil)
 			}
 		})

@@ -117,15 +117,18 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 	var first *shardQueues
 	for _, q := range p.Targets {
 		if p.Info.Delay > 0 && q.Settings() == nil {
-			(*publisher)(p).Fail(fmt.Errorf("%q is %w, and only a queue can delay a message: publish it without a delay", q.Name(), shard.ErrNotQueue))
+			(*publisher)(p).Fail(fmt.Errorf("%q is %w, and only a queue can delay a message: publish it without a delay",
+				q.Name(), shard.ErrNotQueue))
 			continue
 		}
 		a := &p.one
-		if first = cmp.Or(first, q.owner); q.owner != first {
+		first = cmp.Or(first, q.owner)
+		if q.owner != first {
 			if others == nil {
 				others = map[record.ShardID]*shard.Publication{}
 			}
-			if a = others[q.part.Shard()]; a == nil {
+			a = others[q.part.Shard()]
+			if a == nil {
 				a = new(shard.Publication)
 				a.Reset(p.Batch, p.Schemas)
 				others[q.part.Shard()] = a

@@ -176,7 +176,13 @@ func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if atomicptr.Load(&q.settings) == nil {
 		b, _ := q.part.LastBounds()
-		return QueueStats{Ready: int64(b.High - b.Start), Bytes: b.Bytes, Consumers: q.readers.Load(), Published: int64(b.High), Delivered: s.delivered.Load()}
+		return QueueStats{
+			Ready:     int64(b.High - b.Start),
+			Bytes:     b.Bytes,
+			Consumers: q.readers.Load(),
+			Published: int64(b.High),
+			Delivered: s.delivered.Load(),
+		}
 	}
 	return QueueStats{
 		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), DeadLettering: s.deadLettering.Load(),

@@ -71,7 +71,13 @@ func (d *dispatcher) prefetch(w lease.Want, r *readBuffer) {
 		r = d.readAhead.ready[n-1]
 	}
 	if r.size == diskReadBytes && r.next < w.Limit && !d.readAhead.loading && int(d.readAhead.waiting.Load()) < buffersAhead {
-		d.startRead(w, readRequest{from: r.next, limit: w.Limit, size: diskReadBytes, onePriority: d.Priorities() > 1, priority: w.Priority}, true)
+		d.startRead(w, readRequest{
+			from:        r.next,
+			limit:       w.Limit,
+			size:        diskReadBytes,
+			onePriority: d.Priorities() > 1,
+			priority:    w.Priority,
+		}, true)
 	}
 }
 
@@ -100,7 +106,8 @@ func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) 
 		l.from = d.part.LastReplica().LogStartOffset()
 		err = l.readInto(r, d.queue)
 	}
-	if r.res.MaxBatch = 0; r.res.Oversize > 0 {
+	r.res.MaxBatch = 0
+	if r.res.Oversize > 0 {
 		r.res.Release()
 		err = errTooLargeAhead
 	}
@@ -127,7 +134,8 @@ func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, e
 		r.release()
 		return
 	case err != nil && !ahead:
-		if d.readFailed(w.From, err); !shard.IsUnreadable(err) {
+		d.readFailed(w.From, err)
+		if !shard.IsUnreadable(err) {
 			return // no request is answered, and only the timer may repeat the read
 		}
 	case err != nil: // reported when the dispatcher reaches that offset

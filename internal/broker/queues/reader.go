@@ -86,7 +86,8 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 			return false, 0, fmt.Errorf("reading %q: %w", r.q.Name(), err)
 		}
 		r.next = max(r.next, r.log.LogStartOffset())
-		if r.seen = r.log.LastStable(); r.undecided {
+		r.seen = r.log.LastStable()
+		if r.undecided {
 			r.seen = r.log.HighWatermark()
 		}
 		if r.next >= r.seen {

@@ -183,7 +183,8 @@ func (q *Queue) applyToTimedLeases(leases []LeaseID, judge func(*dispatcher, Lea
 	q.onLeader(func(err error) { done(nil, err) }, func(d *dispatcher) {
 		each := make([]error, len(ids))
 		for i, id := range ids {
-			if each[i] = ErrLeaseLost; id.Partition == q.part.ID() {
+			each[i] = ErrLeaseLost
+			if id.Partition == q.part.ID() {
 				d.endAttempt(id.Offset)
 				each[i] = judge(d, id)
 			}

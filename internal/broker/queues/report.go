@@ -101,7 +101,8 @@ func (q *shardQueues) afterCommit(done func(error)) {
 		q.flushReport()
 		return
 	}
-	if q.flushReport(); q.proposed != nil {
+	q.flushReport()
+	if q.proposed != nil {
 		q.proposed.waiters = append(q.proposed.waiters, done)
 		return
 	}

@@ -39,7 +39,8 @@ func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) 
 		}
 		var list []Scheduled
 		err := s.schedule.List(q.part.ID(), func(e schedule.Entry) bool {
-			if e.At -= s.shard.TimeOffset(); int64(e.At) >= from && len(list) < limit {
+			e.At -= s.shard.TimeOffset()
+			if int64(e.At) >= from && len(list) < limit {
 				list = append(list, Scheduled{int64(e.At), e.Offset, e.Priority})
 			}
 			return len(list) < limit

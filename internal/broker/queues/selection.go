@@ -69,7 +69,8 @@ func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route
 		if plain && to.Missing == "" {
 			continue
 		}
-		if s.Repeats = s.Repeats || known; !known {
+		s.Repeats = s.Repeats || known
+		if !known {
 			isPlain[to.Target], routes.Queues = false, append(routes.Queues, to.Target)
 		}
 		s.Subscriptions = append(s.Subscriptions, Subscription{b, source, to})

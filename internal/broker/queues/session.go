@@ -317,7 +317,8 @@ func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost 
 	for i, id := range ids {
 		if i == 0 || id.Partition != ids[i-1].Partition {
 			h = nil
-			if d = q.dispatcherOf(id.Partition); d != nil {
+			d = q.dispatcherOf(id.Partition)
+			if d != nil {
 				h = d.holders[s.number]
 			}
 		}

@@ -101,8 +101,22 @@ type shardSession struct {
 }
 
 func newShardQueues(all *Queues, s Shard, c clock.Clock, log *slog.Logger) *shardQueues {
-	q := &shardQueues{all: all, shard: s, clock: c, log: log, queues: map[record.PartitionID]*Queue{}, proxies: map[record.NodeID]*proxy{}, earlyPeers: map[record.NodeID][2]uint64{}}
-	q.forwarder = forwarder{q: q, calls: map[uint64]*call{}, consumers: map[uint64]*Consumer{}, sessions: map[*Session][]*Consumer{}, held: map[*Session]map[LeaseID]heldLease{}}
+	q := &shardQueues{
+		all:        all,
+		shard:      s,
+		clock:      c,
+		log:        log,
+		queues:     map[record.PartitionID]*Queue{},
+		proxies:    map[record.NodeID]*proxy{},
+		earlyPeers: map[record.NodeID][2]uint64{},
+	}
+	q.forwarder = forwarder{
+		q:         q,
+		calls:     map[uint64]*call{},
+		consumers: map[uint64]*Consumer{},
+		sessions:  map[*Session][]*Consumer{},
+		held:      map[*Session]map[LeaseID]heldLease{},
+	}
 	return q
 }
 
@@ -302,7 +316,8 @@ func (q *shardQueues) Named(p *shard.Partition) {
 // opened publishes a lease set's settings and, on the leader, opens or reconfigures its
 // dispatcher.
 func (q *shardQueues) opened(x *Queue) {
-	if q.registerSettled(x); q.shard.Remote() {
+	q.registerSettled(x)
+	if q.shard.Remote() {
 		return // clients see the catalog's settings and the leader's counts
 	}
 	x.publishSettings(x.set.Settings())
@@ -315,7 +330,8 @@ func (q *shardQueues) opened(x *Queue) {
 		x.dispatcher.noteDelay(false)
 		x.dispatcher.heads = nil // their deadlines may have changed
 		x.dispatcher.drainState = initialDrainState(x.set.Settings())
-		if x.setGate(); x.suspended() {
+		x.setGate()
+		if x.suspended() {
 			x.dispatcher.dismissClients()
 		}
 	case q.shard.Leads():

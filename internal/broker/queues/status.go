@@ -76,7 +76,8 @@ func (q *Queue) statuses(offsets []record.Offset, done func([]Status, error)) {
 func (d *dispatcher) statuses(offsets []record.Offset, done func([]Status, error)) {
 	holders, sessions := d.Holders(offsets), make(map[*lease.Holder]SessionID, len(d.holders))
 	for _, h := range d.holders {
-		if sessions[&h.Holder] = h.session.origin; !h.session.remote {
+		sessions[&h.Holder] = h.session.origin
+		if !h.session.remote {
 			sessions[&h.Holder] = SessionID{d.q.all.node.ID, h.session.number}
 		}
 	}
@@ -114,7 +115,11 @@ func readStatus(r *codec.Reader) Status {
 		Holder: SessionID{record.NodeID(r.Uvarint(math.MaxUint64)), r.Uvarint(math.MaxUint64)}, Until: logTime(),
 	}
 	x.Removal = removal.Range{
-		Cause: removal.Cause{Reason: removal.ReadReason(r), Outcome: removal.ReadOutcome(r), Target: record.PartitionID(r.Uvarint(math.MaxUint64))},
+		Cause: removal.Cause{
+			Reason:  removal.ReadReason(r),
+			Outcome: removal.ReadOutcome(r),
+			Target:  record.PartitionID(r.Uvarint(math.MaxUint64)),
+		},
 		First: readOffset(r), Last: readOffset(r), Since: logTime(), Until: logTime(),
 	}
 	if x.Phase >= lease.Phases {

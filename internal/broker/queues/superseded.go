@@ -74,7 +74,8 @@ func (a *supersededAccept) try(found map[record.Offset]*bufferedRecord, next fun
 			if !d.Set().Settled(o) {
 				return false
 			}
-			if a.each[i] = ErrSettled; accepted[o] {
+			a.each[i] = ErrSettled
+			if accepted[o] {
 				a.each[i], accepted[o] = nil, false
 				d.queue.stats.settled.Add(1)
 			}

@@ -48,7 +48,8 @@ func (q *Queue) TransactionEnded(marker record.Offset) {
 // initTransactions starts a new dispatcher with no record admitted.
 func (d *dispatcher) initTransactions() {
 	state := d.part.LastReplica().State()
-	if d.txns.unseenBelow = d.part.LastReplica().LastMarker() + 1; state.LastStable() < state.HighWatermark() {
+	d.txns.unseenBelow = d.part.LastReplica().LastMarker() + 1
+	if state.LastStable() < state.HighWatermark() {
 		d.txns.unseenBelow = state.HighWatermark()
 	}
 	d.Admit(d.Set().FirstUnsettled(), nil)
@@ -107,7 +108,8 @@ func (d *dispatcher) searchGaps(from, limit record.Offset) {
 		gaps, to, err := d.q.shard.FindGaps(d.part, from, limit)
 		d.q.shard.Post(func() {
 			d.q.shard.Expect(-1)
-			if d.txns.searching = false; !d.closed {
+			d.txns.searching = false
+			if !d.closed {
 				if err != nil {
 					d.readFailed(from, err)
 				}

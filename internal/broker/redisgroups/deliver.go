@@ -191,7 +191,8 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 			return nil
 		}
 		cmd.Note(id, r.Offset)
-		if n++; n <= cmd.Most {
+		n++
+		if n <= cmd.Most {
 			g.part.NoteDelivered(r, false)
 			k.next.ID, k.next.Next = id, r.Offset+1
 		}
@@ -236,7 +237,8 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 // allowSlow sets whether the next reads may use the disk and take large batches. k.mu is held.
 func (k *distributor) allowSlow(allow bool) {
 	k.slow.Store(allow)
-	if k.result.InMemory, k.result.MaxBatch = true, maxQuickBatch; allow {
+	k.result.InMemory, k.result.MaxBatch = true, maxQuickBatch
+	if allow {
 		k.result.InMemory, k.result.MaxBatch = false, 0
 	}
 }

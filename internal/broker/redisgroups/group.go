@@ -88,7 +88,13 @@ func (g *Group) end() {
 // Propose proposes a command, as part of the given bundle unless the bundle is nil, and calls
 // done with the result of applying it; see the commands of package redisstream and
 // redisstream.Encode for results and errors. done is called as by shard.Proposer.
-func (x *Groups) Propose(client shard.Client, p *shard.Partition, with *shard.Bundle, c redisstream.Command, done func(result any, err error)) {
+func (x *Groups) Propose(
+	client shard.Client,
+	p *shard.Partition,
+	with *shard.Bundle,
+	c redisstream.Command,
+	done func(result any, err error),
+) {
 	switch body, err := redisstream.Encode(c); {
 	case err != nil:
 		done(nil, err)

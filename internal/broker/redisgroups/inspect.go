@@ -110,7 +110,8 @@ func (q *inspectQuery) addGroup(g *redisstream.Group, log redisstream.Log) {
 	if q.Of != nil {
 		filter.Of = g.Consumer(*q.Of)
 	}
-	if x.HasConsumer = filter.Of != nil; x.HasConsumer || q.Of == nil {
+	x.HasConsumer = filter.Of != nil
+	if x.HasConsumer || q.Of == nil {
 		x.Entries = q.list(g, filter)
 	}
 	if q.Idle {

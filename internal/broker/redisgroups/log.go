@@ -22,7 +22,14 @@ func (c *component) logOf(now record.LogTime, p *shard.Partition) redisstream.Lo
 // Ends implements redisstream.Log.
 func (l *partitionLog) Ends() redisstream.Ends {
 	e := shard.EndsOf(l.part)
-	return redisstream.Ends{Start: e.LogStartOffset, End: e.High, Len: e.Len(), Added: max(int64(e.High)+e.Added, e.Len()), LastID: e.LastID, Deleted: e.Deleted}
+	return redisstream.Ends{
+		Start:   e.LogStartOffset,
+		End:     e.High,
+		Len:     e.Len(),
+		Added:   max(int64(e.High)+e.Added, e.Len()),
+		LastID:  e.LastID,
+		Deleted: e.Deleted,
+	}
 }
 
 // RemovedEnd implements redisstream.Log.

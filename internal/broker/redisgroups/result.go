@@ -50,7 +50,11 @@ func (*component) ReadResult(r *codec.Reader) any {
 	case resultEntries:
 		return shard.ReadList(r, readResultEntry)
 	case resultSwept:
-		return &redisstream.Swept{Claimed: shard.ReadList(r, readResultEntry), Missing: shard.ReadList(r, shard.ReadEntryID), Next: shard.ReadEntryID(r)}
+		return &redisstream.Swept{
+			Claimed: shard.ReadList(r, readResultEntry),
+			Missing: shard.ReadList(r, shard.ReadEntryID),
+			Next:    shard.ReadEntryID(r),
+		}
 	case resultReclaimed:
 		return redisstream.Reclaimed{At: record.LogTime(shard.ReadInt64(r)), PendingEntries: shard.ReadList(r, readResultEntry)}
 	case resultOutcomes:

@@ -52,7 +52,8 @@ func (g *Group) Wait(wake func()) *Place {
 	} else {
 		l.last.next, p.prev = p, l.last
 	}
-	if l.last = p; atomicptr.Load(&g.position) == nil { // the group was deleted before the consumer joined the list
+	l.last = p
+	if atomicptr.Load(&g.position) == nil { // the group was deleted before the consumer joined the list
 		wake()
 	}
 	return p

@@ -41,7 +41,8 @@ func (t Tenant) Associate(ctx context.Context, who access.Principal, req Associa
 	_, err = t.change(ctx, func(view *subject.Registry) (*subject.Command, error) {
 		old := view.Resource(req.ID)
 		merged, err := req.merge(old)
-		if resource = merged; err != nil {
+		resource = merged
+		if err != nil {
 			return nil, err
 		}
 		change := &subject.SetResource{Resource: resource}
@@ -61,7 +62,10 @@ func (t Tenant) Associate(ctx context.Context, who access.Principal, req Associa
 				return nil, req.exists(wanted)
 			}
 			cmd.Reads = append(cmd.Reads, registration.Reads...)
-			change.Schemas = append(change.Schemas, subject.NewVersion{Subject: wanted.Subject, Content: registration.Change.(*subject.Register).Content})
+			change.Schemas = append(change.Schemas, subject.NewVersion{
+				Subject: wanted.Subject,
+				Content: registration.Change.(*subject.Register).Content,
+			})
 		}
 		if change.Schemas == nil && slices.Equal(old.Associations, resource.Associations) {
 			return nil, nil
@@ -74,7 +78,8 @@ func (t Tenant) Associate(ctx context.Context, who access.Principal, req Associa
 func (t Tenant) authorizeAssociations(who access.Principal, req AssociationRequest) error {
 	err := t.authorizeResource(who, req.Name)
 	for _, wanted := range req.Changes {
-		if err = cmp.Or(err, t.Authorize(who, RightAlter, wanted.Subject)); wanted.Schema != nil {
+		err = cmp.Or(err, t.Authorize(who, RightAlter, wanted.Subject))
+		if wanted.Schema != nil {
 			err = cmp.Or(err, t.Authorize(who, RightWrite, wanted.Subject))
 		}
 	}
@@ -133,11 +138,14 @@ func (req AssociationRequest) exists(wanted AssociationChange) error {
 // that is durable. If cascade is set, it permanently deletes the subjects of the strong ones.
 // The principal needs RightAlter on the resource's topic and on those subjects. Errors:
 // access.ErrDenied, ErrAssociated, ErrReferenced, ErrNotPermitted.
-func (t Tenant) Dissociate(ctx context.Context, who access.Principal, id string, selected func(subject.Association) bool, cascade bool) error {
+func (t Tenant) Dissociate(
+	ctx context.Context, who access.Principal, id string, selected func(subject.Association) bool, cascade bool,
+) error {
 	_, err := t.change(ctx, func(view *subject.Registry) (*subject.Command, error) {
 		old := view.Resource(id)
 		next := old
-		if next.Associations = slices.DeleteFunc(slices.Clone(old.Associations), selected); len(next.Associations) == len(old.Associations) {
+		next.Associations = slices.DeleteFunc(slices.Clone(old.Associations), selected)
+		if len(next.Associations) == len(old.Associations) {
 			return nil, nil
 		}
 		err := t.authorizeResource(who, old.Name)

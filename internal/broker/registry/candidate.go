@@ -55,7 +55,14 @@ type candidate struct {
 // withCandidate compiles a request and calls use, which must not keep the candidate or wait for
 // the cluster: the candidate's memory is reserved only until use returns. If lenient is set, it
 // accepts what an import would accept.
-func (t Tenant) withCandidate(ctx context.Context, view *subject.Registry, name subject.Name, req Request, lenient bool, use func(*candidate) error) error {
+func (t Tenant) withCandidate(
+	ctx context.Context,
+	view *subject.Registry,
+	name subject.Name,
+	req Request,
+	lenient bool,
+	use func(*candidate) error,
+) error {
 	if err := t.registry.parsers.enter(ctx); err != nil {
 		return err
 	}
@@ -156,7 +163,8 @@ func (c *candidate) compile(src schema.Source, lenient bool) (err error) {
 	if c.compiled, err = schema.Compile(src, schema.Options{Lenient: lenient}); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidSchema, err)
 	}
-	if c.text = c.compiled.Text(); c.normalize {
+	c.text = c.compiled.Text()
+	if c.normalize {
 		c.text = c.compiled.Normalized()
 	}
 	c.content.Format = string(src.Format)
@@ -186,7 +194,8 @@ func (c *candidate) hash(text string, refs []subject.Reference) subject.Hash {
 func (c *candidate) stored(guid subject.GUID) *subject.Content {
 	content := c.content
 	content.Compressed = string(s2.EncodeSnappyBetter(nil, []byte(c.text)))
-	if content.GUID = guid; !c.importing || guid == (subject.GUID{}) {
+	content.GUID = guid
+	if !c.importing || guid == (subject.GUID{}) {
 		b := []byte(c.text)
 		for _, ref := range content.References {
 			b = binary.BigEndian.AppendUint32(append(append(b, ref.Name...), ref.Subject...), uint32(ref.Version))

@@ -69,7 +69,8 @@ func (r *resolver) source(s *subject.Schema) (schema.Source, error) {
 	src := schema.Source{Format: schema.Format(s.Format), Text: text}
 	r.sources[s.SchemaID] = src
 	// The limits leave room for the referring schema itself.
-	if r.bytes += len(text); len(r.sources) > schema.MaxReferences+1 || r.bytes > maxReferencedBytes {
+	r.bytes += len(text)
+	if len(r.sources) > schema.MaxReferences+1 || r.bytes > maxReferencedBytes {
 		return src, errTooManyReferences
 	}
 	src.References, err = r.references(s.Context, s.References)

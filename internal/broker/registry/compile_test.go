@@ -25,7 +25,8 @@ func TestCompilingStoredSchemasIsBounded(t *testing.T) {
 			_, err := r.Tenant("").compiled(nil, s)
 			done <- err
 		}()
-		if synctest.Wait(); len(done) > 0 {
+		synctest.Wait()
+		if len(done) > 0 {
 			t.Fatal("a schema was compiled beyond the limit")
 		}
 		r.compilers.leave()

@@ -150,7 +150,8 @@ func (t Tenant) UpdateConfig(ctx context.Context, name subject.Name, update Conf
 // Errors: ErrUnknownSubject if a subject has none, ErrNotPermitted.
 func (t Tenant) DeleteConfig(ctx context.Context, name subject.Name) (before Config, err error) {
 	_, err = t.change(ctx, func(view *subject.Registry) (*subject.Command, error) {
-		if before = EffectiveConfig(view, name); view.Subject(name).Config == "" {
+		before = EffectiveConfig(view, name)
+		if view.Subject(name).Config == "" {
 			return nil, nothingToDelete(name, "configuration")
 		}
 		return &subject.Command{Name: name, Reads: reads(view, name), Change: &subject.SetConfig{}}, nil
@@ -174,7 +175,8 @@ func (t Tenant) SetMode(ctx context.Context, name subject.Name, mode subject.Mod
 // ErrUnknownSubject if a subject has none.
 func (t Tenant) DeleteMode(ctx context.Context, name subject.Name) (before subject.Mode, err error) {
 	_, err = t.change(ctx, func(view *subject.Registry) (*subject.Command, error) {
-		if before = view.Mode(name); view.Subject(name).Mode == "" {
+		before = view.Mode(name)
+		if view.Subject(name).Mode == "" {
 			return nil, nothingToDelete(name, "mode")
 		}
 		return &subject.Command{Name: name, Reads: reads(view, name), Change: &subject.SetMode{}}, nil

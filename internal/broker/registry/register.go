@@ -36,7 +36,8 @@ func (t Tenant) Register(ctx context.Context, name subject.Name, req Request) (V
 		}
 	}
 	result, err := t.change(ctx, func(view *subject.Registry) (cmd *subject.Command, err error) {
-		if cmd, planned = planned, nil; cmd == nil {
+		cmd, planned = planned, nil
+		if cmd == nil {
 			known, cmd, err = t.planVersion(ctx, view, name, req)
 		}
 		return cmd, err
@@ -61,7 +62,9 @@ func (t Tenant) knownLeniently(ctx context.Context, view *subject.Registry, name
 }
 
 // planVersion returns the command that registers a schema, or else the version that has it.
-func (t Tenant) planVersion(ctx context.Context, view *subject.Registry, name subject.Name, req Request) (known Version, cmd *subject.Command, err error) {
+func (t Tenant) planVersion(
+	ctx context.Context, view *subject.Registry, name subject.Name, req Request,
+) (known Version, cmd *subject.Command, err error) {
 	err = t.withCandidate(ctx, view, name, req, false, func(c *candidate) error {
 		v, ok, err := c.known(req)
 		if ok {
@@ -121,7 +124,8 @@ func (t Tenant) Lookup(ctx context.Context, name subject.Name, req Request, dele
 		var v Version
 		err := t.withCandidate(ctx, view, name, req, true, func(c *candidate) error {
 			var ok bool
-			if v, ok = c.find(deleted); !ok {
+			v, ok = c.find(deleted)
+			if !ok {
 				return fmt.Errorf("%w in subject '%s'", subject.ErrUnknownSchema, name)
 			}
 			return nil
@@ -170,7 +174,8 @@ func (c *candidate) versionsToCompare() (list []subject.Version) {
 		if v.Deleted || group != "" && Properties(c.view.SchemaOf(c.subject.Name, v).Metadata)[group] != own[group] {
 			continue
 		}
-		if list = append(list, v); !strings.HasSuffix(string(c.config.Level), "_TRANSITIVE") {
+		list = append(list, v)
+		if !strings.HasSuffix(string(c.config.Level), "_TRANSITIVE") {
 			break
 		}
 	}

@@ -123,7 +123,8 @@ func NotFound(err error) bool {
 // after a conflict. If plan() returns no command, nothing is proposed and the result is zero.
 func (t Tenant) change(ctx context.Context, plan func(*subject.Registry) (*subject.Command, error)) (result subject.Result, err error) {
 	for range maxAttempts {
-		if result, err = t.attempt(ctx, plan); !errors.Is(err, subject.ErrConflict) {
+		result, err = t.attempt(ctx, plan)
+		if !errors.Is(err, subject.ErrConflict) {
 			break
 		}
 	}

@@ -15,14 +15,20 @@ import (
 // ValidateBatch implements shard.SchemaValidator.
 func (r *Registry) ValidateBatch(t *shard.Topic, batch []byte) error {
 	// Serializers name subjects after the topic's Kafka name.
-	key := validator{tenant: r.Tenant(t.Tenant), topic: cmp.Or(t.Spelled, t).Name, context: t.Validation.Context, payload: t.Validation.Payload}
+	key := validator{
+		tenant:  r.Tenant(t.Tenant),
+		topic:   cmp.Or(t.Spelled, t).Name,
+		context: t.Validation.Context,
+		payload: t.Validation.Payload,
+	}
 	value := key
 	key.part, key.header, key.strategy = "key", schema.KeyIDHeader, t.Validation.Key
 	value.part, value.header, value.strategy = "value", schema.ValueIDHeader, t.Validation.Value
 	index := int32(-1)
 	return record.Records(batch, func(rec record.Record) error {
 		var refusal *shard.SchemaError
-		if index++; key.strategy != "" && rec.Key != nil {
+		index++
+		if key.strategy != "" && rec.Key != nil {
 			refusal = key.check(rec.Key, &rec.Headers)
 		}
 		if refusal == nil && value.strategy != "" && rec.Value != nil {
@@ -98,7 +104,8 @@ func (v *validator) load(ref schema.Ref) *shard.SchemaError {
 	if v.strategy == topic.TopicNameStrategy {
 		context = v.subject().Context // an alias may lead to another context
 	}
-	if v.schema = Find(v.tenant.Local(), ref, context); v.schema == nil {
+	v.schema = Find(v.tenant.Local(), ref, context)
+	if v.schema == nil {
 		if context != "" {
 			return v.refuse(true, "names %s, which is not registered in the context '.%s'", ref, context)
 		}
@@ -129,7 +136,8 @@ func (v *validator) subject() subject.Name {
 // checkSubject checks that the current schema is a version of its subject.
 func (v *validator) checkSubject() *shard.SchemaError {
 	name := v.subject()
-	if v.inSubject = v.tenant.Local().InSubject(v.schema, name); !v.inSubject {
+	v.inSubject = v.tenant.Local().InSubject(v.schema, name)
+	if !v.inSubject {
 		return v.refuse(true, "names %s, which is not a version of the subject '%s'", v.ref, name)
 	}
 	return nil

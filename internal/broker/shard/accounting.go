@@ -165,7 +165,8 @@ func (q *accountsQuery) Answer(s *Shard, done func(error)) {
 	s.AnswerOnLoop(done, func() error {
 		q.found = make([]Accounts, len(q.ids))
 		for i, id := range q.ids {
-			if q.found[i] = s.AccountsOf(id); !q.history {
+			q.found[i] = s.AccountsOf(id)
+			if !q.history {
 				q.found[i].dropHistory()
 			}
 		}

@@ -39,7 +39,8 @@ func (n *Node) announces() bool {
 }
 
 func (n *Node) repeatAnnouncements() {
-	if n.announcing.Store(false); !n.Closed() {
+	n.announcing.Store(false)
+	if !n.Closed() {
 		n.startAnnouncing()
 	}
 }

@@ -91,7 +91,8 @@ func (p *Partition) Forward(a *Append) {
 // appendInSequence hands a batch to the shard's proposal queue. It returns false if the shard uses none.
 func (p *Partition) appendInSequence(a *Append) bool {
 	s, client := p.shard, a.Client
-	if a.Client = nil; !s.usesProposalQueue() {
+	a.Client = nil
+	if !s.usesProposalQueue() {
 		return false
 	}
 	if !p.prepareFor(a, true) {

@@ -92,7 +92,8 @@ func (r *awaits) acknowledge(id uint64, from record.NodeID) {
 	if a == nil {
 		return
 	}
-	if a.missing = slices.DeleteFunc(a.missing, func(n record.NodeID) bool { return n == from }); len(a.missing) == 0 {
+	a.missing = slices.DeleteFunc(a.missing, func(n record.NodeID) bool { return n == from })
+	if len(a.missing) == 0 {
 		r.finish(id)
 	}
 }

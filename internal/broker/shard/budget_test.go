@@ -66,10 +66,12 @@ func TestBudgetFollowsTheDebtOfTheStore(t *testing.T) {
 	if resumed != 1 {
 		t.Fatal("nobody noticed that the debt has fallen")
 	}
-	if b.acquire(250); !b.accepting(nil) {
+	b.acquire(250)
+	if !b.accepting(nil) {
 		t.Fatal("paused below half of the threshold")
 	}
-	if b.acquire(1); b.accepting(func() {}) {
+	b.acquire(1)
+	if b.accepting(func() {}) {
 		t.Fatal("did not pause above half of the threshold")
 	}
 }
@@ -106,7 +108,8 @@ func TestBudgetExemptsSmallConnections(t *testing.T) {
 		{600, 100, 0, true}, {600, exemptBytes + 1, 0, false}, {750, 100, 0, false}, {300, 100, 0.75, false}, {0, 100, 1, false},
 	} {
 		b := newBudget(2000, clock.NewVirtual(time.Unix(0, 0)), func() float64 { return c.debt })
-		if b.acquire(c.used); b.exempts(c.inFlight) != c.exempt {
+		b.acquire(c.used)
+		if b.exempts(c.inFlight) != c.exempt {
 			t.Errorf("%+v is not so", c)
 		}
 	}

@@ -60,7 +60,8 @@ func (r logReader) retry(from record.Offset, err error, attempt func(t *store.Ti
 			objects, start, t.Local = joinObjects(v.objects, objects), v.Start, heldStorage{n.Store, v.hold}
 		}
 		t.Objects = objectList(objects)
-		if err = attempt(t, start); err != nil && p.Deleted() {
+		err = attempt(t, start)
+		if err != nil && p.Deleted() {
 			return store.ErrNoPartition
 		}
 		p.NoteRead(max(from, start), err)

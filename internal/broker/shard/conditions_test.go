@@ -45,7 +45,8 @@ func TestDedupKeysInsideAnEntry(t *testing.T) {
 	x := newFixture(t)
 	b := batchOf(t, 2, -1, 0)
 	all := []*Publication{
-		x.publish(1, b, 1), x.publish(1, b, 2), x.publish(1, b, 1), x.publish(1, b, 0), x.publish(2, b, 1), x.publish(1, b, 2), x.publish(1, b, 0),
+		x.publish(1, b, 1), x.publish(1, b, 2), x.publish(1, b, 1), x.publish(1, b, 0),
+		x.publish(2, b, 1), x.publish(1, b, 2), x.publish(1, b, 0),
 	}
 	x.publishAll(all...)
 	for i, want := range []struct {

@@ -57,7 +57,9 @@ func (r logReader) offsetOfID(id record.EntryID, limit record.Offset) (record.Of
 // returns, and returns the next offset. It skips markers and aborted records. limit
 // must not exceed LastStable. The record is valid only until fn returns. Errors are
 // ErrMalformed, and those of Read and fn, except record.SkipRest, which stops the iteration.
-func (p *Replica) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+func (p *Replica) Entries(
+	res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error,
+) (record.Offset, error) {
 	from = min(atomicptr.Load(&p.holes).Skip(from, 0), limit) // skip deleted records
 	if err := p.Read(res, from, limit, maxBytes, true); err != nil {
 		return from, err
@@ -67,7 +69,9 @@ func (p *Replica) Entries(res *Result, from, limit record.Offset, maxBytes int, 
 
 // visitEntries calls fn for the records in res from an offset on, except markers and aborted
 // records.
-func (p *Partition) visitEntries(res *Result, from record.Offset, aborted []topic.Aborted, fn func(id record.EntryID, r *record.Record) error) error {
+func (p *Partition) visitEntries(
+	res *Result, from record.Offset, aborted []topic.Aborted, fn func(id record.EntryID, r *record.Record) error,
+) error {
 	var current record.Record // reused, because it escapes to the heap
 	return res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && IsAborted(aborted, h) {

@@ -30,7 +30,8 @@ func (m *Member) mayBeStarved(node record.NodeID) bool {
 // that replica is starved.
 func (s *Shard) noteStarved() {
 	g, before := s.Group(), s.away.starved
-	if s.away.starved = g != nil && g.Starved(); s.away.starved && !before && s.Remote() {
+	s.away.starved = g != nil && g.Starved()
+	if s.away.starved && !before && s.Remote() {
 		s.proposalQueue.leaderChanged(s.Leader(), false)
 	}
 }

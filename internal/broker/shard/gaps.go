@@ -81,7 +81,8 @@ func (p *Replica) findGaps(end record.Offset) (*topic.Gaps, error) {
 		}
 		to := min(end, from+gapSearchOffsets)
 		offsets, err := logReader{part: p.Partition()}.findMarkers(from, to)
-		if err = p.shard.readError(err); err == nil {
+		err = p.shard.readError(err)
+		if err == nil {
 			err = p.eachAborted(from, to, func(h *record.Header, _ []byte) error {
 				for o := max(h.BaseOffset, from); o <= h.LastOffset() && o < to; o++ {
 					offsets = append(offsets, o)

@@ -42,7 +42,8 @@ func (n *Node) TakeWork() map[record.ShardID]*Work {
 			continue
 		}
 		read := p.read.Swap(0)
-		if w.Read += read; !p.id.Hidden() {
+		w.Read += read
+		if !p.id.Hidden() {
 			w.Partitions[p.id] = uint64(written-p.writtenTaken) + read
 		}
 		p.writtenTaken = written

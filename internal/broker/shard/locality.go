@@ -119,9 +119,11 @@ func (s *Shard) belongsHere() bool {
 func (s *Shard) reconsider() {
 	s.noteStarved()
 	here := s.belongsHere()
-	switch s.away.returning = here && s.Remote(); {
+	s.away.returning = here && s.Remote()
+	switch {
 	case s.away.returning:
-		if s.tryLocal(s.Group().Applied()); s.Remote() && !s.away.rechecking && !s.Closed() {
+		s.tryLocal(s.Group().Applied())
+		if s.Remote() && !s.away.rechecking && !s.Closed() {
 			s.away.rechecking = true
 			s.node.Clock.AfterFunc(ResendDelay, func() {
 				s.Post(func() {
@@ -138,7 +140,8 @@ func (s *Shard) reconsider() {
 // appliedRemotely is called after a remote replica has applied an entry, which may have answered
 // the node's clients.
 func (s *Shard) appliedRemotely(i record.Index) {
-	if s.NoteSeen(i); s.away.returning {
+	s.NoteSeen(i)
+	if s.away.returning {
 		s.tryLocal(i)
 	}
 }
@@ -148,7 +151,8 @@ func (s *Shard) appliedRemotely(i record.Index) {
 func (s *Shard) tryLocal(applied record.Index) {
 	if fault.On(fault.LearnerIsLocal) {
 		s.becomeLocal(math.MaxUint64)
-	} else if leader, term := s.Group().Leader(); leader != 0 && leader == s.Leader() && term == s.Term() && !s.proposalQueue.waitsBelow(s.nextSenderSeq()) {
+	} else if leader, term := s.Group().Leader(); leader != 0 && leader == s.Leader() &&
+		term == s.Term() && !s.proposalQueue.waitsBelow(s.nextSenderSeq()) {
 		s.becomeLocal(applied)
 	}
 }

@@ -81,7 +81,14 @@ func (l *Log) Read(dst *Result, from, limit record.Offset, maxBytes int) ([]topi
 			return aborted, err
 		}
 	}
-	q := &recordsQuery{id: l.id, from: from, limit: limit, maxBytes: min(maxBytes, maxRemoteReadBytes), maxBatch: dst.MaxBatch, noWait: dst.NoWait}
+	q := &recordsQuery{
+		id:       l.id,
+		from:     from,
+		limit:    limit,
+		maxBytes: min(maxBytes, maxRemoteReadBytes),
+		maxBatch: dst.MaxBatch,
+		noWait:   dst.NoWait,
+	}
 	if err := l.shard.node.AwaitQuery(l.shard.id, q, Recent); err != nil {
 		return nil, err
 	}
@@ -100,7 +107,9 @@ func (p *Replica) readCommitted(dst *Result, from, limit record.Offset, maxBytes
 }
 
 // Entries is like Replica.Entries.
-func (l *Log) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+func (l *Log) Entries(
+	res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error,
+) (record.Offset, error) {
 	if r := l.Partition().Replica(); r != nil {
 		if next, err := r.Entries(res, from, limit, maxBytes, fn); !dropped(err) {
 			return next, err
@@ -124,7 +133,9 @@ func (l *Log) View() LogView {
 }
 
 // remoteEntries is LogView.Entries for a remote partition.
-func (v *LogView) remoteEntries(res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+func (v *LogView) remoteEntries(
+	res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error,
+) (record.Offset, error) {
 	l := (*Log)(v.part)
 	next, err := l.Entries(res, from, v.End, maxBytes, fn)
 	if start := l.LogStartOffset(); errors.Is(err, topic.ErrOffsetOutOfRange) && start > from {

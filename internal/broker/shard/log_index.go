@@ -40,7 +40,8 @@ func (x *logIndex) remove(t *Topic) {
 	defer x.mu.Unlock()
 	key := TenantKey(t.Tenant)
 	if set := x.tenants[key]; set != nil {
-		if set.remove(t.ID); set.n == 0 {
+		set.remove(t.ID)
+		if set.n == 0 {
 			delete(x.tenants, key)
 		}
 	}
@@ -129,7 +130,8 @@ func (s *idSet) add(id record.TopicID) {
 	}
 	s.n++
 	ids := slices.Insert(s.chunks[c], i, id)
-	if s.chunks[c] = ids; len(ids) > idsPerChunk {
+	s.chunks[c] = ids
+	if len(ids) > idsPerChunk {
 		s.chunks = slices.Replace(s.chunks, c, c+1, ids[:len(ids)/2], slices.Clone(ids[len(ids)/2:]))
 	}
 }
@@ -140,7 +142,8 @@ func (s *idSet) remove(id record.TopicID) {
 		return
 	}
 	s.n--
-	if s.chunks[c] = slices.Delete(s.chunks[c], i, i+1); len(s.chunks[c]) == 0 {
+	s.chunks[c] = slices.Delete(s.chunks[c], i, i+1)
+	if len(s.chunks[c]) == 0 {
 		s.chunks = slices.Delete(s.chunks, c, c+1)
 	}
 }

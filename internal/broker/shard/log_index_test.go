@@ -23,7 +23,8 @@ func TestLogIndexAgainstModel(t *testing.T) {
 			x.Tenant = "other"
 		}
 		if growing := step/5000%2 == 0; growing == (rng.IntN(20) > 0) {
-			if v.publish(x); id%5 > 1 {
+			v.publish(x)
+			if id%5 > 1 {
 				model[id] = true
 			}
 		} else {

@@ -123,10 +123,12 @@ func (q *recordsQuery) Answer(s *Shard, done func(error)) {
 		if from >= p.LogStartOffset() && from < q.limit {
 			from = min(atomicptr.Load(&p.holes).Skip(from, 0), q.limit) // deleted records need not be sent
 		}
-		if q.aborted, q.err = p.readCommitted(&res, from, q.limit, q.maxBytes); errors.Is(q.err, replica.ErrStopped) {
+		q.aborted, q.err = p.readCommitted(&res, from, q.limit, q.maxBytes)
+		if errors.Is(q.err, replica.ErrStopped) {
 			return q.err
 		}
-		if q.bounds = p.Bounds(); q.err != nil {
+		q.bounds = p.Bounds()
+		if q.err != nil {
 			return nil
 		}
 		batches := bytes.Join(res.Buffers, nil)

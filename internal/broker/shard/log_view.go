@@ -55,27 +55,33 @@ func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 		return v.End, nil
 	}
 	o, err := logReader{part: v.part, view: v}.findID(v.Start, v.End, id)
-	if err = v.part.shard.readError(err); dropped(err) {
+	err = v.part.shard.readError(err)
+	if dropped(err) {
 		return (*Log)(v.part).FindID(id, v.End)
 	}
 	return o, err
 }
 
 // Entries is like Replica.Entries. The offset from must be in [Start, End).
-func (v *LogView) Entries(res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+func (v *LogView) Entries(
+	res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error,
+) (record.Offset, error) {
 	if v.hold == nil {
 		return v.remoteEntries(res, from, maxBytes, fn)
 	}
-	if from = v.holes.Skip(from, 0); from >= v.End {
+	from = v.holes.Skip(from, 0)
+	if from >= v.End {
 		return v.End, nil
 	}
 	mark := res.Mark()
 	res.Held = true
 	err := logReader{part: v.part, view: v}.read(res, from, v.End, maxBytes, true)
-	if res.Held = false; err == nil {
+	res.Held = false
+	if err == nil {
 		err = v.part.filterDeleted(res, v.holes, mark, from)
 	}
-	if err = v.part.shard.readError(err); dropped(err) {
+	err = v.part.shard.readError(err)
+	if dropped(err) {
 		return v.remoteEntries(res, from, maxBytes, fn)
 	} else if err != nil {
 		return from, err

@@ -62,7 +62,8 @@ func (s *Shard) beginMove(done func(error)) func(error) {
 // AddReplica is replica.Host.Add for the shard. It does nothing if the node has that replica, and first
 // drops an older one, as DropReplica does. Further errors: ErrBusy, ErrStopped.
 func (s *Shard) AddReplica(revision uint32, founders []record.NodeID, owns func(record.PartitionID) bool, done func(error)) {
-	if done = s.beginMove(done); done == nil {
+	done = s.beginMove(done)
+	if done == nil {
 		return
 	}
 	add := func(err error) {
@@ -91,7 +92,8 @@ func (s *Shard) AddReplica(revision uint32, founders []record.NodeID, owns func(
 // DropReplica is replica.Group.Drop for the shard, and does nothing without a replica. Further errors:
 // ErrBusy, ErrStopped.
 func (s *Shard) DropReplica(revision uint32, owns func(record.PartitionID) bool, done func(error)) {
-	if done = s.beginMove(done); done == nil {
+	done = s.beginMove(done)
+	if done == nil {
 		return
 	}
 	if g := s.Group(); g != nil {

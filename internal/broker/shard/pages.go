@@ -73,7 +73,8 @@ func (p *Pages) Restore(source replica.PageSource) error {
 		if len(key) == 0 {
 			return fmt.Errorf("a page without a key")
 		}
-		if fault.On(fault.ForgetDedup) && PageKind(key[0]) == PageProducers || fault.On(fault.ForgetDedupKey) && PageKind(key[0]) == PageDedupKeys {
+		if fault.On(fault.ForgetDedup) && PageKind(key[0]) == PageProducers ||
+			fault.On(fault.ForgetDedupKey) && PageKind(key[0]) == PageDedupKeys {
 			return nil
 		}
 		i := slices.Index(p.kinds, PageKind(key[0]))

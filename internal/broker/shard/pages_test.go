@@ -61,7 +61,9 @@ func TestCheckpointHoldsTheWholeState(t *testing.T) {
 	}
 	for id, p := range y.s.parts {
 		q := x.s.parts[id]
-		if p.LastReplica().HighWatermark() != q.LastReplica().HighWatermark() || p.LastReplica().LogStartOffset() != q.LastReplica().LogStartOffset() || p.LastReplica().Size() != q.LastReplica().Size() || p.Settings() == nil {
+		if p.LastReplica().HighWatermark() != q.LastReplica().HighWatermark() ||
+			p.LastReplica().LogStartOffset() != q.LastReplica().LogStartOffset() ||
+			p.LastReplica().Size() != q.LastReplica().Size() || p.Settings() == nil {
 			t.Errorf("partition %d: high %d, want %d", id, p.LastReplica().HighWatermark(), q.LastReplica().HighWatermark())
 		}
 	}

@@ -75,7 +75,8 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 			s.Post(func() { s.peerHandler.PeerConnected(node, session != 0) })
 		}
 	}
-	if n.startAnnouncing(); session != 0 && n.announces() {
+	n.startAnnouncing()
+	if session != 0 && n.announces() {
 		n.announceAll(node)
 	}
 }
@@ -269,7 +270,15 @@ func parsePeerMessage(b []byte) (id record.ShardID, x peerMessage, err error) {
 
 // commandMessage returns the encoded message that forwards a command to the leader.
 func (l *proposalQueue) commandMessage(p *sequencedCommand) []byte {
-	x := peerMessage{typ: msgProposalQueueCommand, incarnation: p.incarnation, attachment: l.attachment, number: p.seq, refusal: p.refusal, kind: p.kind, body: p.body}
+	x := peerMessage{
+		typ:         msgProposalQueueCommand,
+		incarnation: p.incarnation,
+		attachment:  l.attachment,
+		number:      p.seq,
+		refusal:     p.refusal,
+		kind:        p.kind,
+		body:        p.body,
+	}
 	pub := p.pub
 	if pub == nil {
 		return x.appendTo(make([]byte, 0, peerHeaderBytes+len(x.body)), l.m.id)

@@ -38,7 +38,8 @@ func TestForwardedPublishRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &sequencedCommand{kind: x.kind, body: x.body}
-	if !p.decodePublish(new(appendProposal)) || !bytes.Equal(p.pub.batch, batch) || !slices.Equal(p.pub.targets, pub.targets) || p.pub.info != pub.info || p.pub.conds != pub.conds {
+	if !p.decodePublish(new(appendProposal)) || !bytes.Equal(p.pub.batch, batch) ||
+		!slices.Equal(p.pub.targets, pub.targets) || p.pub.info != pub.info || p.pub.conds != pub.conds {
 		t.Fatalf("%+v became %+v", pub, p.pub)
 	}
 	for _, bad := range [][]byte{nil, x.body[:len(x.body)-1], append(x.body, 0)} {

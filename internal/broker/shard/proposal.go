@@ -43,7 +43,8 @@ func (c *Command) MayPrecedeUpgrade() bool { return c.kind == KindMember }
 // Done implements replica.Proposal.
 func (c *Command) Done(err error) {
 	c.node.Release(c.Size())
-	if c.gated.finish(err); err == nil && c.gated.isRefused() {
+	c.gated.finish(err)
+	if err == nil && c.gated.isRefused() {
 		err = ErrRejected
 	}
 	if err != nil {
@@ -56,7 +57,8 @@ func (c *Command) Done(err error) {
 // AppendTo implements Encodable.
 func (c *Command) AppendTo(dst []byte) []byte {
 	start := len(dst)
-	if dst = BeginCommand(dst, c.kind); c.gated.isRefused() {
+	dst = BeginCommand(dst, c.kind)
+	if c.gated.isRefused() {
 		dst = append(dst, BodyVersion) // a bundle without parts
 	} else {
 		dst = append(dst, c.body...)
@@ -126,7 +128,8 @@ func (l *Locals) setLocal(p *sequencedCommand, r refusal) {
 	if p == nil {
 		return
 	}
-	if p.refusal = r; r == accepted {
+	p.refusal = r
+	if r == accepted {
 		l.local = p.local
 	}
 	l.applied = append(l.applied, p)

@@ -62,7 +62,8 @@ func (l *proposalQueue) withdrawOverdue(from uint64) (callbacks []func()) {
 func (l *proposalQueue) withdraw(i int, err error) func() {
 	p := l.pending[i]
 	placeholder := &sequencedCommand{m: p.m, from: p.from, incarnation: p.incarnation, seq: p.seq, refusal: refusedLate, since: p.since}
-	if l.pending[i] = placeholder; i < l.sent {
+	l.pending[i] = placeholder
+	if i < l.sent {
 		l.sentBytes += placeholder.Size() - p.Size()
 	}
 	if p.pub != nil && p.sent {

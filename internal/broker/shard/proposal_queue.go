@@ -74,7 +74,8 @@ func (l *proposalQueue) submit(command sequencedCommand) {
 	l.next++
 	l.used.Store(true)
 	l.push(p)
-	if l.flush(); !l.open && !l.requested {
+	l.flush()
+	if !l.open && !l.requested {
 		l.requestOpen()
 	}
 	l.arm()
@@ -212,7 +213,8 @@ func (l *proposalQueue) connectionChanged(node record.NodeID, up bool) {
 	if node != l.leader {
 		return
 	}
-	if l.open, l.requested = false, false; up {
+	l.open, l.requested = false, false
+	if up {
 		l.requestOpen()
 	}
 }

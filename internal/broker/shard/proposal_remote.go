@@ -134,13 +134,23 @@ func (m *Member) repeatNext(node record.NodeID) {
 // proposeRemote proposes a command of another node.
 func (m *Member) proposeRemote(v *remoteProposalQueue, f *forwardedCommand) {
 	p, x := &f.command, &f.message
-	*p = sequencedCommand{m: m, from: v.from, incarnation: v.incarnation, seq: x.number, refusal: x.refusal, kind: x.kind, body: x.body, forwarded: f}
+	*p = sequencedCommand{
+		m:           m,
+		from:        v.from,
+		incarnation: v.incarnation,
+		seq:         x.number,
+		refusal:     x.refusal,
+		kind:        x.kind,
+		body:        x.body,
+		forwarded:   f,
+	}
 	f.sender = v
 	if p.refusal == accepted && !m.takes(p.kind) {
 		p.refusal = refusedLate
 	}
 	if p.refusal == accepted && p.kind == KindAppend {
-		if p.shard = m.node.Shard(m.id); !p.decodePublish(&f.pub) {
+		p.shard = m.node.Shard(m.id)
+		if !p.decodePublish(&f.pub) {
 			return
 		}
 		if err := m.appendRefusal(); err != nil {

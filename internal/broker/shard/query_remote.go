@@ -179,7 +179,8 @@ func (n *Node) checkQueries() {
 			unlocked = append(unlocked, func() { n.sendQueryMessage(to, a.shard.id, a.message) })
 		}
 	}
-	if x.ticking = len(x.asked) > 0; x.ticking {
+	x.ticking = len(x.asked) > 0
+	if x.ticking {
 		n.Clock.AfterFunc(ResendDelay, n.checkQueries)
 	}
 	x.mu.Unlock()
@@ -196,7 +197,8 @@ func isQueryMessage(body []byte) bool {
 func (n *Node) receivedQueryMessage(from record.NodeID, body []byte) (err error) {
 	r := codec.NewReader(body[1:])
 	var h queryHeader
-	if r.Fields(h.fields); body[0] == msgQuery {
+	r.Fields(h.fields)
+	if body[0] == msgQuery {
 		err = n.serveQuery(from, h, &r)
 	} else {
 		err = n.receivedReply(h, body[0] == msgQueryWorking, &r)
@@ -261,12 +263,14 @@ func (n *Node) takeAsked(h queryHeader, working bool, applied record.Index, fail
 // serveQuery answers another node's query, if this node leads the shard.
 func (n *Node) serveQuery(from record.NodeID, h queryHeader, r *codec.Reader) error {
 	var terms queryTerms
-	if r.Fields(terms.fields); terms.kind >= numQueryKinds || n.queries.kinds[terms.kind] == nil {
+	r.Fields(terms.fields)
+	if terms.kind >= numQueryKinds || n.queries.kinds[terms.kind] == nil {
 		r.Fail("a query of kind %d", terms.kind)
 		return r.Err()
 	}
 	q := n.queries.kinds[terms.kind]()
-	if r.Fields(q.Request); r.Close() != nil {
+	r.Fields(q.Request)
+	if r.Close() != nil {
 		return r.Err()
 	}
 	s := n.Shard(h.shard)
@@ -295,7 +299,8 @@ func (n *Node) serveQuery(from record.NodeID, h queryHeader, r *codec.Reader) er
 
 func (n *Node) replyToQuery(to record.NodeID, h queryHeader, applied record.Index, q Query, failure error) {
 	body := codec.AppendFields(h.message(msgQueryReply), func(f *codec.Fields) {
-		if replyTerms(f, &applied, &failure); failure == nil {
+		replyTerms(f, &applied, &failure)
+		if failure == nil {
 			q.Reply(f)
 		}
 	})

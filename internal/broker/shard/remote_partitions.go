@@ -41,7 +41,8 @@ func (n *Node) DropRemote(id record.PartitionID) {
 // wantEpoch asks the leader for a partition's epoch base, together with the partitions that are
 // already posted.
 func (s *Shard) wantEpoch(p *Partition) {
-	if s.away.withoutEpoch = append(s.away.withoutEpoch, p); !s.away.asking {
+	s.away.withoutEpoch = append(s.away.withoutEpoch, p)
+	if !s.away.asking {
 		s.away.asking = true
 		s.Post(func() {
 			s.away.asking = false
@@ -52,9 +53,12 @@ func (s *Shard) wantEpoch(p *Partition) {
 
 // askEpochs asks for the epoch bases that this node lacks. It is repeated with every announcement.
 func (s *Shard) askEpochs() {
-	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool { return p.hasEpochBase.Load() && !p.remote.oldEpoch || p.dropped.Load() })
+	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool {
+		return p.hasEpochBase.Load() && !p.remote.oldEpoch || p.dropped.Load()
+	})
 	s.away.lacksEpochs.Store(len(wanted) > 0)
-	if s.away.withoutEpoch = wanted; len(wanted) == 0 || s.Leader() == 0 {
+	s.away.withoutEpoch = wanted
+	if len(wanted) == 0 || s.Leader() == 0 {
 		return
 	}
 	var body []byte

@@ -30,7 +30,8 @@ type remoteResult struct {
 
 // begin returns the proposal that receives the result of a command of the given kind.
 func (r *remoteResult) begin(kind Kind) replica.Proposal {
-	if r.kind = kind; kind == KindAppend {
+	r.kind = kind
+	if kind == KindAppend {
 		a := new(Append)
 		a.proposal.owner, r.proposal = a, &a.proposal
 	} else {

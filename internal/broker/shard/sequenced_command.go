@@ -163,7 +163,8 @@ func readOrigin(payload []byte) (m origin, err error) {
 	r := codec.NewReader(payload)
 	m.node = record.NodeID(r.Uvarint(math.MaxUint32))
 	m.incarnation, m.seq = r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
-	if m.refusal = refusal(r.Byte()); m.refusal >= numRefusals {
+	m.refusal = refusal(r.Byte())
+	if m.refusal >= numRefusals {
 		r.Fail("a refusal of unknown kind %d", m.refusal)
 	}
 	if err := r.Close(); err != nil {
@@ -177,7 +178,8 @@ func readOrigin(payload []byte) (m origin, err error) {
 func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more bool, err error) {
 	l.viaProposalQueue, l.local, l.result = false, nil, nil
 	for b.More() {
-		if k, payload, err = b.Next(); err != nil || k != KindSequenced {
+		k, payload, err = b.Next()
+		if err != nil || k != KindSequenced {
 			if l.result != nil {
 				l.local = l.result.begin(k)
 			}

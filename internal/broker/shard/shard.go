@@ -384,7 +384,8 @@ func (s *Shard) LeaderChanged(self bool, leader record.NodeID, term record.Term)
 	switch {
 	case !s.Remote():
 		led := s.Leads()
-		if s.changeLeader(self, leader, term); led && !self {
+		s.changeLeader(self, leader, term)
+		if led && !self {
 			s.MembersChanged() // only its leadership may have kept the shard local
 		} else if self {
 			s.repeatLostDeletions()
@@ -398,7 +399,8 @@ func (s *Shard) LeaderChanged(self bool, leader record.NodeID, term record.Term)
 // changeLeader tells the node's clients of a new leader, whether Raft or an announcement has named it.
 func (s *Shard) changeLeader(self bool, leader record.NodeID, term record.Term) {
 	led := s.Leads()
-	if s.SetLeader(self, leader, term); self || led {
+	s.SetLeader(self, leader, term)
+	if self || led {
 		s.announce()
 	}
 	for _, c := range s.components {

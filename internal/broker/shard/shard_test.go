@@ -231,7 +231,8 @@ func TestAppendsOfAPartitionBecomeOneRun(t *testing.T) {
 			t.Errorf("append %d: base %d time %d err %v, want base %d", i, a.Base, a.LogAppendTime, a.Err, want)
 		}
 	}
-	if p := x.s.parts[2]; p.LastReplica().HighWatermark() != 5 || p.LastReplica().LastStable() != 5 || p.LastReplica().Size() != int64(len(b[0])+len(b[2])) {
+	p := x.s.parts[2]
+	if p.LastReplica().HighWatermark() != 5 || p.LastReplica().LastStable() != 5 || p.LastReplica().Size() != int64(len(b[0])+len(b[2])) {
 		t.Errorf("published: high %d stable %d size %d", p.LastReplica().HighWatermark(), p.LastReplica().LastStable(), p.LastReplica().Size())
 	}
 	x.all(x.propose(2, b[0]))
@@ -327,7 +328,8 @@ func TestCommandsKeepTheirPlaceAmongAppends(t *testing.T) {
 	var deleted error
 	cmd := &Command{node: x.s.node, kind: KindTopic, body: del.AppendTo(nil), done: func(_ any, err error) { deleted = err }}
 	x.entry(&before.proposal, cmd, &after.proposal)
-	if deleted != nil || x.store.logStarts[1] != 4 || x.s.parts[1].LastReplica().LogStartOffset() != 4 || x.s.parts[1].LastReplica().HighWatermark() != 5 {
+	if deleted != nil || x.store.logStarts[1] != 4 || x.s.parts[1].LastReplica().LogStartOffset() != 4 ||
+		x.s.parts[1].LastReplica().HighWatermark() != 5 {
 		t.Errorf("delete: %v, logStart %d, high %d", deleted, x.store.logStarts[1], x.s.parts[1].LastReplica().HighWatermark())
 	}
 	if before.Base != 0 || after.Base != 4 {

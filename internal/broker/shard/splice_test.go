@@ -28,7 +28,10 @@ func TestSpliceIsEncode(t *testing.T) {
 	for i := range 4 { // publishes to one queue (chained) and to two
 		targets := []Target{{Partition: 1}, {Partition: 2}}[:1+i/2]
 		batch = append(batch, &appendProposal{
-			partition: x.s.parts[1], batch: batchOf(t, 1+i, -1, 0), spliced: i != 1, publishState: publishState{publisher: nopPublisher{}, targets: targets},
+			partition:    x.s.parts[1],
+			batch:        batchOf(t, 1+i, -1, 0),
+			spliced:      i != 1,
+			publishState: publishState{publisher: nopPublisher{}, targets: targets},
 		})
 	}
 	for _, spliced := range []bool{true, false} {

@@ -68,10 +68,12 @@ func (s *Shard) applyStep(e *replica.Entry, header []byte, parts Body, start int
 		return nil, topic.ErrUnknownPartition, nil
 	}
 	recorder := s.owners[KindIntent].(StepRecorder)
-	if refusal, err = recorder.AdmitStep(header); refusal != nil || err != nil {
+	refusal, err = recorder.AdmitStep(header)
+	if refusal != nil || err != nil {
 		return nil, refusal, err
 	}
-	if results, err = s.applyParts(e, parts, start); err == nil && isRecorded(results) {
+	results, err = s.applyParts(e, parts, start)
+	if err == nil && isRecorded(results) {
 		err = recorder.RecordStep(e)
 	}
 	return results, nil, err

@@ -169,7 +169,8 @@ func (a AddedObjects) NoteEntry(e *store.Entry) error {
 	for err == nil && cmds.More() {
 		var kind Kind
 		var payload []byte
-		if kind, payload, err = cmds.Next(); kind == KindTier {
+		kind, payload, err = cmds.Next()
+		if kind == KindTier {
 			var cmd tier.Command
 			cmd, err = tier.DecodeCommand(payload)
 			if add, ok := cmd.(*tier.Add); ok {

@@ -34,7 +34,8 @@ func (l *Log) gapsBelow(end record.Offset) int64 {
 		if err != nil {
 			break
 		}
-		if to = after; after > from {
+		to = after
+		if after > from {
 			break
 		}
 	}

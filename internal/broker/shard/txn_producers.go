@@ -61,7 +61,8 @@ func (p *Partition) InTransaction() txn.Partition {
 func (p *Partition) AppendIn(a *Append, id string) {
 	h, err := record.ParseHeader(a.Batch)
 	if err == nil && (p.ValidatesSchemas() || p.MirrorRefusal() != nil) { // validate now, because the append may continue on a shard's loop
-		if a.Err = cmp.Or(p.MirrorRefusal(), p.CheckSchemas(a.Batch, a.Schemas)); a.Err != nil {
+		a.Err = cmp.Or(p.MirrorRefusal(), p.CheckSchemas(a.Batch, a.Schemas))
+		if a.Err != nil {
 			a.Base, a.LogAppendTime, a.LogStartOffset = -1, -1, -1
 			a.Done(a)
 			return

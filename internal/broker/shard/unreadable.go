@@ -89,14 +89,16 @@ func (p *Partition) HowToDelete(below record.Offset) string {
 	if t == nil {
 		return fmt.Sprintf("delete the records below offset %d", below)
 	}
-	if t = cmp.Or(t.Spelled, t); !t.Hidden {
+	t = cmp.Or(t.Spelled, t)
+	if !t.Hidden {
 		return fmt.Sprintf("run 'polylog topic trim %s -p %d --before %d'", t.Name, p.number, below)
 	}
 	name := shellWord(t.Name) + " --vhost " + shellWord(t.Tenant)
 	if d := t.Definition; d != nil && !d.IsStream() {
 		return fmt.Sprintf("delete all ready messages with 'polylog queue purge %s'", name)
 	}
-	return fmt.Sprintf("delete all but the newest records with 'polylog stream trim %s --keep %d'", name, max(p.LastReplica().HighWatermark()-below, 0))
+	return fmt.Sprintf("delete all but the newest records with 'polylog stream trim %s --keep %d'",
+		name, max(p.LastReplica().HighWatermark()-below, 0))
 }
 
 // shellWord puts a name in double quotes, unless a shell would take it as it is.

@@ -154,7 +154,8 @@ func (n *Node) askViews(parts []*Partition, indexes []int, f Freshness, views []
 		q.ids[k] = parts[i].id
 	}
 	n.Query(s.id, q, f, func(err error) {
-		if f == Cached && errors.Is(err, ErrUnavailable) && !slices.ContainsFunc(indexes, func(i int) bool { return atomicptr.Load(&parts[i].remote.view) == nil }) {
+		if f == Cached && errors.Is(err, ErrUnavailable) &&
+			!slices.ContainsFunc(indexes, func(i int) bool { return atomicptr.Load(&parts[i].remote.view) == nil }) {
 			for _, i := range indexes {
 				views[i] = parts[i].lastView()
 			}
@@ -276,7 +277,8 @@ func (q *watchQuery) Reply(f *codec.Fields) {
 
 func (q *watchQuery) Answer(s *Shard, done func(error)) {
 	p := s.ReplicaOf(q.id)
-	if q.waited = p != nil; !q.waited {
+	q.waited = p != nil
+	if !q.waited {
 		done(nil)
 		return
 	}

@@ -80,7 +80,8 @@ func (e *peerError) Unwrap() []error { return e.wraps }
 // AppendError encodes an error, which may be nil, for another node: its text, and the numbers of
 // all errors in wireErrors that it matches.
 func AppendError(dst []byte, err error) []byte {
-	if dst = codec.AppendBool(dst, err != nil); err == nil {
+	dst = codec.AppendBool(dst, err != nil)
+	if err == nil {
 		return dst
 	}
 	dst = codec.AppendBytes(dst, err.Error())

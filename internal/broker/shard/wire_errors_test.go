@@ -34,7 +34,8 @@ func TestWireErrorsAreComplete(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, m := range declaration.FindAllStringSubmatch(string(text), -1) {
-				if found++; !slices.ContainsFunc(wireErrors[:], func(e error) bool { return e.Error() == m[2] }) {
+				found++
+				if !slices.ContainsFunc(wireErrors[:], func(e error) bool { return e.Error() == m[2] }) {
 					t.Errorf("%s of %s is missing from wireErrors", m[1], file)
 				}
 			}

@@ -88,7 +88,8 @@ func (h *handle) choose(want int64, limit record.Offset) (chosen []lease.Range) 
 			return chosen
 		}
 		chosen = appendRange(chosen, a.Range)
-		if want -= a.Len(); want <= 0 {
+		want -= a.Len()
+		if want <= 0 {
 			break
 		}
 	}

@@ -29,7 +29,8 @@ type reading struct {
 // wait for the bucket, because the share's other members wait for this read.
 func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool) error {
 	r.dst.NoWait = true
-	if r.dst.MaxBatch = 0; r.memory > 0 {
+	r.dst.MaxBatch = 0
+	if r.memory > 0 {
 		r.dst.MaxBatch = max(r.memory-r.dst.Size, 1)
 	}
 	return r.part.LastReplica().Read(r.dst, from, to, maxBytes, minOne)
@@ -56,7 +57,8 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 	want := r.want
 	for _, c := range chosen {
 		from, to := max(c.First, end), c.First+record.Offset(min(c.Len(), want))
-		if want -= c.Len(); from >= to {
+		want -= c.Len()
+		if from >= to {
 			continue
 		}
 		if r.full() {
@@ -65,7 +67,8 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 		if err := r.readBatches(from, to, r.maxBytes-r.dst.Size, r.dst.Size == 0); err != nil {
 			return end, err
 		}
-		switch end = r.dst.Next; {
+		end = r.dst.Next
+		switch {
 		case end >= to:
 			continue
 		case r.dst.More || r.dst.Oversize > 0 || r.full():
@@ -81,7 +84,8 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 		if r.dst.Next == end { // compaction has removed all remaining records
 			return r.limit, nil
 		}
-		if end = r.dst.Next; end < to {
+		end = r.dst.Next
+		if end < to {
 			break
 		}
 	}

@@ -21,13 +21,14 @@ type Refusal struct {
 // ShareRefusals calls done with the shares whose oldest dead letter cannot be sent. It works on
 // any node. done and the errors are as for shard.Node.Query.
 func (x *Shares) ShareRefusals(done func([]Refusal, error)) {
-	shard.QueryAll(x.opts.Node, shard.Recent, func() *refusalsQuery { return &refusalsQuery{shares: x} }, func(replies []*refusalsQuery, err error) {
-		var all []Refusal
-		for _, q := range replies {
-			all = append(all, q.found...)
-		}
-		done(all, err)
-	})
+	shard.QueryAll(x.opts.Node,
+		shard.Recent, func() *refusalsQuery { return &refusalsQuery{shares: x} }, func(replies []*refusalsQuery, err error) {
+			var all []Refusal
+			for _, q := range replies {
+				all = append(all, q.found...)
+			}
+			done(all, err)
+		})
 }
 
 // refusalsQuery is one shard's part of ShareRefusals.

@@ -95,7 +95,8 @@ func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step)
 		p := &r.Parts[i]
 		p.releaseRecords()
 		cmd := lease.Exchange{Member: member, Acks: p.takeAcks()}
-		if p.Acquired, p.cold = nil, nil; p.Err != nil || left.records <= 0 && len(cmd.Acks) == 0 {
+		p.Acquired, p.cold = nil, nil
+		if p.Err != nil || left.records <= 0 && len(cmd.Acks) == 0 {
 			continue
 		}
 		p.Err = p.plan(&cmd, rulesOf(config, atomicptr.Load(&p.handle.queue).Settings), &left)
@@ -113,7 +114,8 @@ func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step)
 // instead.
 func (p *Part) takeAcks() []lease.Ack {
 	acks := p.Acks
-	switch p.Acks = nil; {
+	p.Acks = nil
+	switch {
 	case len(acks) == 0:
 	case errors.Is(p.Err, lease.ErrUnknownShare):
 		p.AckErr = lease.ErrNotAcquired
@@ -153,7 +155,8 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	}
 	p.Records = results.Get().(*shard.Result)
 	p.Records.Reader = h.reader
-	if r.dst = p.Records; left.exact {
+	r.dst = p.Records
+	if left.exact {
 		r.most = r.want
 	}
 	switch err := r.fill(cmd, chosen); {
@@ -169,7 +172,8 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	if left.memory > 0 {
 		left.memory = max(left.memory-r.dst.Size, 1)
 	}
-	if left.bytes -= r.dst.Size; left.bytes <= 0 {
+	left.bytes -= r.dst.Size
+	if left.bytes <= 0 {
 		left.records = 0
 	}
 	h.c.mu.Lock()
@@ -187,14 +191,16 @@ func (h *handle) begin(cmd *lease.Exchange, rules rules, r *reading) ([]lease.Ra
 	if h.share == nil {
 		return nil, replica.ErrNotLeader
 	}
-	if h.rules = rules; h.share.Settings() != rules.ShareSettings {
+	h.rules = rules
+	if h.share.Settings() != rules.ShareSettings {
 		cmd.Settings = new(rules.ShareSettings)
 	}
 	room := h.room()
 	if h.waiting.empty() { // otherwise the freed locks go to the waiting members
 		room += h.share.Unlocks(cmd.Member, cmd.Acks)
 	}
-	if r.want, r.limit = min(r.want, room), rules.limit(h.part); r.want <= 0 {
+	r.want, r.limit = min(r.want, room), rules.limit(h.part)
+	if r.want <= 0 {
 		return nil, nil
 	}
 	return h.choose(r.want, r.limit), nil
@@ -207,7 +213,8 @@ func (s *step) finish(result any, err error) {
 		p.handle.unreserve(&s.Exchange)
 	}
 	r, _ := result.(lease.ShareResult)
-	if p.Acquired = r.Acquired; err != nil {
+	p.Acquired = r.Acquired
+	if err != nil {
 		p.Err, r.AckErr = err, err
 	}
 	if len(s.Acks) > 0 {

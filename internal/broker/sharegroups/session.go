@@ -67,7 +67,8 @@ func (s *Session) prepare(p *Part, mayOpen bool, done func(error)) {
 		p.Err = topic.ErrUnknownPartition
 	case mayOpen && errors.Is(p.Err, lease.ErrUnknownShare):
 		c.open(s.group, p.Partition, func(err error) {
-			if p.Err = err; err != nil {
+			p.Err = err
+			if err != nil {
 				done(nil)
 				return
 			}

@@ -50,7 +50,8 @@ func (l *waitList) add(p *place) {
 func (l *waitList) remove(p *place) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.places.Remove(p.element); l.woken == p {
+	l.places.Remove(p.element)
+	if l.woken == p {
 		l.woken = nil
 	}
 }

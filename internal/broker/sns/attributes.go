@@ -235,7 +235,8 @@ func encodeTags(tags map[string]string) (string, error) {
 		return "", ErrTooManyTags
 	}
 	for key, value := range tags {
-		if key == "" || utf8.RuneCountInString(key) > maxTagKey || utf8.RuneCountInString(value) > maxTagValue || !sqsmessage.IsText([]byte(key+" "+value)) {
+		if key == "" || utf8.RuneCountInString(key) > maxTagKey ||
+			utf8.RuneCountInString(value) > maxTagValue || !sqsmessage.IsText([]byte(key+" "+value)) {
 			return "", invalid("a tag's key has 1 to %d characters and its value at most %d, without control characters", maxTagKey, maxTagValue)
 		}
 	}

@@ -15,7 +15,13 @@ func (x *Service) CompareTopic(s *TopicSpec) (exists bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return x.CompareExchange(&metadata.ExchangeSpec{Tenant: s.Tenant, Name: s.Name, Type: cmd.Type, Durable: cmd.Durable, Arguments: cmd.Arguments})
+	return x.CompareExchange(&metadata.ExchangeSpec{
+		Tenant:    s.Tenant,
+		Name:      s.Name,
+		Type:      cmd.Type,
+		Durable:   cmd.Durable,
+		Arguments: cmd.Arguments,
+	})
 }
 
 // CompareExchange is CompareTopic for a topic that is described as an exchange.

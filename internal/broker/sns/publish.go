@@ -64,7 +64,8 @@ func (n *Notification) Check(topic *route.Exchange) error {
 		return invalidNotification("Message too long: with its attributes it has at most %d bytes", MaxNotification)
 	case !sqsmessage.IsText(n.Body):
 		return notificationError("Message: " + sqsmessage.InvalidCharacters)
-	case utf8.RuneCountInString(n.Subject) > maxSubject || strings.ContainsFunc(n.Subject, unicode.IsControl) || !sqsmessage.IsText([]byte(n.Subject)):
+	case utf8.RuneCountInString(n.Subject) > maxSubject ||
+		strings.ContainsFunc(n.Subject, unicode.IsControl) || !sqsmessage.IsText([]byte(n.Subject)):
 		return invalidNotification("Subject: it has at most %d characters, and no line breaks or control characters", maxSubject)
 	case len(n.Attributes) > maxNotificationAttributes:
 		return invalidNotification("MessageAttributes: a message has at most %d", maxNotificationAttributes)
@@ -261,7 +262,8 @@ func (x *Service) routeNotification(topic *route.Exchange, n *Notification) (que
 	}
 	routes, err := x.queueHooks.RouteOnce(topic.Tenant, topic.Name, headers)
 	if s := routes.Selection; s != nil && s.FIFO != nil && !topic.FIFO {
-		return routes, invalidNotification("TopicArn: the standard topic '%s' is bound to the FIFO topic '%s'; remove that binding", topic.Name, s.FIFO.Name)
+		return routes, invalidNotification("TopicArn: the standard topic '%s' is bound to the FIFO topic '%s'; remove that binding",
+			topic.Name, s.FIFO.Name)
 	}
 	return routes, err
 }
@@ -277,7 +279,8 @@ func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, d
 	answered := shard.Gather(len(parts), func(err error) { done(result, err) })
 	for i := range parts {
 		r, c := &parts[i].form.Record, parts[i].fence
-		if c.DedupKey = o.keyOf(parts[i].form); c.DedupKey == o.dedupKey {
+		c.DedupKey = o.keyOf(parts[i].form)
+		if c.DedupKey == o.dedupKey {
 			c.FormerKey = o.formerKey
 		}
 		c.Order = o.order

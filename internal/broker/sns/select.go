@@ -141,12 +141,14 @@ func (x *Service) Select(s *queues.Selection, r *record.Record) (raw []*queues.Q
 	if err != nil {
 		return nil, nil, err
 	}
-	if raw, envelopes = to.raw, append(to.envelopes, to.letters...); len(raw)+len(envelopes) > 0 { // otherwise the caller counts the record as unroutable
+	raw, envelopes = to.raw, append(to.envelopes, to.letters...)
+	if len(raw)+len(envelopes) > 0 { // otherwise the caller counts the record as unroutable
 		x.countUndelivered(to.undelivered)
 	}
 	var wrapping *route.Exchange
 	for i := range envelopes {
-		if wrapping = cmp.Or(wrapping, envelopes[i].topic); envelopes[i].topic == nil {
+		wrapping = cmp.Or(wrapping, envelopes[i].topic)
+		if envelopes[i].topic == nil {
 			envelopes[i].Record = r.Clone()
 		}
 	}

@@ -20,7 +20,8 @@ import (
 )
 
 // ErrFIFOQueue refuses to subscribe a FIFO queue to a standard topic. It wraps ErrInvalidArgument.
-var ErrFIFOQueue = refusedParameter("Invalid parameter: Endpoint", route.ErrInvalidArgument, "FIFO SQS Queues can not be subscribed to standard SNS topics")
+var ErrFIFOQueue = refusedParameter("Invalid parameter: Endpoint",
+	route.ErrInvalidArgument, "FIFO SQS Queues can not be subscribed to standard SNS topics")
 
 // Subscription is an immutable view of an SNS subscription: the binding of a topic to a queue,
 // whichever protocol created it. It is deleted with its topic; see metadata.KeepsSubscriptions for its queue.
@@ -81,11 +82,20 @@ func (x *Service) Subscribe(client shard.Client, t *Topic, queue string, attribu
 }
 
 // SubscribeEndpoint is Subscribe, except that the queue need not exist yet.
-func (x *Service) SubscribeEndpoint(client shard.Client, t *Topic, queue string, attributes map[string]string, done func(*Subscription, error)) {
+func (x *Service) SubscribeEndpoint(
+	client shard.Client, t *Topic, queue string, attributes map[string]string, done func(*Subscription, error),
+) {
 	x.subscribeQueue(client, t, queue, attributes, true, done)
 }
 
-func (x *Service) subscribeQueue(client shard.Client, t *Topic, queue string, attributes map[string]string, mayWait bool, done func(*Subscription, error)) {
+func (x *Service) subscribeQueue(
+	client shard.Client,
+	t *Topic,
+	queue string,
+	attributes map[string]string,
+	mayWait bool,
+	done func(*Subscription, error),
+) {
 	asked, err := subscriptionRules.parse(attributes)
 	if err != nil {
 		done(nil, err)
@@ -228,7 +238,8 @@ func (x *Service) roomInTopic(t *route.Exchange, own []*route.Binding, filtered 
 		if slices.Contains(own, b) {
 			continue
 		}
-		if others++; b.Filter != nil {
+		others++
+		if b.Filter != nil {
 			filters++
 		}
 	}
@@ -261,7 +272,8 @@ func (x *Service) AlterSubscription(client shard.Client, s *Subscription, attrib
 		all := (&Subscription{binding: b}).Attributes()
 		before := b.Arguments.WithSNSAttributes(all)
 		maps.Copy(all, changed)
-		if e.Arguments = b.Arguments.WithSNSAttributes(all); bytes.Equal(e.Arguments, before) {
+		e.Arguments = b.Arguments.WithSNSAttributes(all)
+		if bytes.Equal(e.Arguments, before) {
 			return nil, nil //nolint:nilnil // no command is no error
 		}
 		c := &route.PutSubscription{Ends: e, Author: authorOf(client), ByName: b.Queue != ""}

@@ -28,7 +28,8 @@ func (x *Service) SubscriptionProblem(s *Subscription) (problem string, lost boo
 	if s.binding.Queue == "" {
 		return "", false
 	}
-	if _, problem = x.namedTarget(s.Topic.Exchange, s.binding, s.Queue); problem == "" {
+	_, problem = x.namedTarget(s.Topic.Exchange, s.binding, s.Queue)
+	if problem == "" {
 		return "", false
 	}
 	letters, why := x.deadLetterTarget(s.Topic.Exchange, s.binding)
@@ -70,7 +71,8 @@ func (x *Service) namedTarget(source *route.Exchange, b *route.Binding, name str
 		return nil, "is not one that SQS serves"
 	case !source.FIFO && isFIFOQueue(t):
 		return nil, "is a FIFO queue"
-	case b.Author != "" && x.meta.AuthorizeUser(author, access.Produce, access.Resource{Tenant: source.Tenant, Type: access.Topic, Name: name}) != nil:
+	case b.Author != "" &&
+		x.meta.AuthorizeUser(author, access.Produce, access.Resource{Tenant: source.Tenant, Type: access.Topic, Name: name}) != nil:
 		return nil, fmt.Sprintf("may not be written by the subscriber '%s'", b.Author)
 	}
 	return t, ""

@@ -119,7 +119,11 @@ func (s *TopicSpec) declaration() (*route.DeclareExchange, error) {
 	}
 	all[route.Region] = cmp.Or(s.Region, sqsmessage.DefaultRegion) // always set, so that denials on topics cover it
 	return &route.DeclareExchange{
-		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: route.Fanout.String(), Durable: true, Arguments: route.Table(nil).WithSNSAttributes(all),
+		Tenant:    shard.TenantKey(s.Tenant),
+		Name:      s.Name,
+		Type:      route.Fanout.String(),
+		Durable:   true,
+		Arguments: route.Table(nil).WithSNSAttributes(all),
 	}, nil
 }
 
@@ -151,7 +155,8 @@ func checkDeclaration(cmd *route.DeclareExchange) (map[string]string, error) {
 
 func checkFIFOAttributes(all map[string]string, fifo bool) error {
 	if !fifo && (all[route.ContentBasedDeduplication] == "true" || all[route.FIFOThroughputScope] != "") {
-		return refusedParameter("Attributes", route.ErrInvalidArgument, "%s and %s can only be set for FIFO topics", route.ContentBasedDeduplication, route.FIFOThroughputScope)
+		return refusedParameter("Attributes", route.ErrInvalidArgument, "%s and %s can only be set for FIFO topics",
+			route.ContentBasedDeduplication, route.FIFOThroughputScope)
 	}
 	return nil
 }
@@ -256,7 +261,8 @@ func (c *TopicChange) appliedTo(t *Topic) (map[string]string, error) {
 		return nil, invalid("%s: it cannot be changed after the topic is created", route.FIFOTopic)
 	}
 	all, tags := t.Attributes(), t.Tags()
-	if value, ok := changed[route.FIFOThroughputScope]; ok && value != route.ScopeMessageGroup && all[route.FIFOThroughputScope] == route.ScopeMessageGroup {
+	value, ok := changed[route.FIFOThroughputScope]
+	if ok && value != route.ScopeMessageGroup && all[route.FIFOThroughputScope] == route.ScopeMessageGroup {
 		return nil, invalid("%s: it cannot be changed back from %s", route.FIFOThroughputScope, route.ScopeMessageGroup)
 	}
 	maps.Copy(all, changed)

@@ -84,7 +84,9 @@ func TestRepeatFromBeforeTheUpgradeAfterAChangeOfTheScope(t *testing.T) {
 		r.SNS.NotifyWithoutClaim(r.topic(), message, func(_ sns.Notified, err error) { done(err) })
 	})
 	r.must(func(done func(error)) {
-		r.SNS.AlterTopic(nil, r.topic(), &sns.TopicChange{Attributes: map[string]string{route.FIFOThroughputScope: route.ScopeMessageGroup}}, done)
+		r.SNS.AlterTopic(nil, r.topic(), &sns.TopicChange{
+			Attributes: map[string]string{route.FIFOThroughputScope: route.ScopeMessageGroup},
+		}, done)
 	})
 	r.publish(message)
 	r.holds("q", 1)

@@ -68,7 +68,8 @@ func checkNumber(name string, text []byte) error {
 	}
 	significant := bytes.Trim(text, "+-.0")
 	digits := len(significant) - bytes.Count(significant, []byte("."))
-	if n = math.Abs(n); digits > maxNumberDigits || digits > 0 && (n < 1e-128 || n > 1e126) {
+	n = math.Abs(n)
+	if digits > maxNumberDigits || digits > 0 && (n < 1e-128 || n > 1e126) {
 		return invalid("The number in message (user) attribute '%s' must have at most %d digits, and lie between 10^-128 and 10^126.", name, maxNumberDigits)
 	}
 	return nil

@@ -73,7 +73,8 @@ func (m *Received) restoreFederated(r *record.Record) {
 	if json.Unmarshal(encoded, &list) != nil || !IsText(r.Value) {
 		return
 	}
-	if m.FederatedID, m.Subject, m.Attributes = list.ID, list.Subject, nil; awskey.IsGroupID([]byte(list.Group)) {
+	m.FederatedID, m.Subject, m.Attributes = list.ID, list.Subject, nil
+	if awskey.IsGroupID([]byte(list.Group)) {
 		m.Group = []byte(list.Group)
 	}
 	values := map[string][][]byte{}
@@ -86,7 +87,8 @@ func (m *Received) restoreFederated(r *record.Record) {
 		if len(same) == 0 {
 			continue
 		}
-		if values[a.Digest] = same[1:]; IsText([]byte(a.Type)) {
+		values[a.Digest] = same[1:]
+		if IsText([]byte(a.Type)) {
 			m.addTyped(a.Name, a.Type, same[0])
 		}
 	}

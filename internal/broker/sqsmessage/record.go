@@ -143,7 +143,8 @@ func FromRecord(r *record.Record, partition record.PartitionID) Received {
 		}
 		if len(types) > 0 {
 			dataType := types[0]
-			if types = types[1:]; canBeAttribute(string(name), dataType, value) {
+			types = types[1:]
+			if canBeAttribute(string(name), dataType, value) {
 				m.add(string(name), dataType, value)
 				continue
 			}

@@ -73,7 +73,8 @@ func TestForwardedTextIsNoNumber(t *testing.T) {
 // and accepted any text as a Number.
 func TestTypesByPosition(t *testing.T) {
 	old := [][2]string{{headerSender, "ann"}, {headerTypes, `["Number","Binary"]`}, {"count", "many"}, {"raw", "text"}}
-	if got := attributesOf(FromRecord(recordOf(old...), 1)); !maps.Equal(got, map[string]string{"count": "Number many", "raw": "Binary text"}) {
+	got := attributesOf(FromRecord(recordOf(old...), 1))
+	if !maps.Equal(got, map[string]string{"count": "Number many", "raw": "Binary text"}) {
 		t.Errorf("attributes: %q", got)
 	}
 	sent := sentHeaders([3]string{"count", "Number", "many"}, [3]string{"raw", "Binary", "text"})

@@ -146,7 +146,8 @@ func (t *Tiers) limitCache() {
 	if cold == nil {
 		return
 	}
-	if cold.EvictIdle(); t.store.Health().Total > 0 {
+	cold.EvictIdle()
+	if t.store.Health().Total > 0 {
 		cold.LimitCache(-t.usedAbove(shortPercent))
 	}
 }

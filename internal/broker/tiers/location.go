@@ -48,7 +48,8 @@ func (t *Tiers) wantsOther(s *tier.Setting) bool {
 func (t *Tiers) mayUpload(s *tier.Setting) bool {
 	l := &t.location
 	confirms := s.Pending != nil && (t.opts.URL == "" || slices.Contains(s.Pending.Confirmed, t.node.ID))
-	return !t.opts.ReadOnly && t.isReady() && s.URL != "" && l.checked == s.Place && l.err == nil && !t.wantsOther(s) && !confirms && !l.changing
+	return !t.opts.ReadOnly && t.isReady() && s.URL != "" && l.checked == s.Place &&
+		l.err == nil && !t.wantsOther(s) && !confirms && !l.changing
 }
 
 // keepLocal reports whether the bucket lacks the marker, or has not been asked since the start.
@@ -198,9 +199,11 @@ func (t *Tiers) propose(s *tier.Setting, done func(error)) {
 
 // newPlace writes a marker to this node's URL. Repeated attempts use the same marker.
 func (t *Tiers) newPlace(ctx context.Context, s *tier.Setting) (p tier.Place, err error) {
-	if p = t.location.written; p.URL == "" { // only the running step uses the field
+	p = t.location.written
+	if p.URL == "" { // only the running step uses the field
 		p = tier.Place{URL: t.opts.URL, MarkerTimeline: s.Timeline}
-		if p.Marker, err = t.randomName(); err == nil && s.URL == "" {
+		p.Marker, err = t.randomName()
+		if err == nil && s.URL == "" {
 			p.MarkerTimeline, err = t.randomName()
 		}
 		if err != nil {

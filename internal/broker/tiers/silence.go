@@ -20,7 +20,8 @@ func (t *Tiers) watchCalls() {
 	waited, _ := t.watch.Waiting()
 	t.mu.Lock()
 	l := &t.location
-	if l.slowTicks++; waited < probeAfter {
+	l.slowTicks++
+	if waited < probeAfter {
 		l.slowTicks = 0
 	}
 	if l.slowTicks == 1 {

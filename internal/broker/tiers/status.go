@@ -80,7 +80,8 @@ func (t *Tiers) status(withRemote bool) Status {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l, q := &t.location, &t.uploads
-	if s.Err = l.err; s.Err != nil {
+	s.Err = l.err
+	if s.Err != nil {
 		s.FailingFor = t.node.Clock.Mono() - l.failingSince
 		s.AppendedMeanwhile = t.store.Stats().Appended.Load() - l.appendedBefore
 	}

@@ -37,7 +37,8 @@ func (a *app) permissionSet() *cobra.Command {
 			var defaults []string
 			for i, pattern := range [...]*string{&p.Configure, &p.Write, &p.Read} {
 				if right := [...]string{"configure", "write", "read"}[i]; !cmd.Flags().Changed(right) {
-					if defaults = append(defaults, right); only {
+					defaults = append(defaults, right)
+					if only {
 						*pattern = ""
 					}
 				}

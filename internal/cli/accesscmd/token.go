@@ -26,7 +26,8 @@ func (a *app) tokenCreate() *cobra.Command {
 			"Send it as 'Authorization: Bearer TOKEN', or as the user's password. It works over HTTP only.",
 		Example: "  polylog token create deploy --lifetime 720h --note 'release pipeline'",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			if n.User = names[0]; lifetime != 0 {
+			n.User = names[0]
+			if lifetime != 0 {
 				n.Expires = time.Now().Add(lifetime)
 			}
 			var made apitypes.Token

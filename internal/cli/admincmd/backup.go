@@ -115,10 +115,12 @@ func (a *app) backupVerify() *cobra.Command {
 			var asked apitypes.VerifyBackup
 			if cmd.Flags().Changed("at") {
 				if asked.At, err = time.Parse(time.RFC3339, at); err != nil {
-					return command.Hinted(fmt.Errorf("--at %q is not a time", at), "write it like 2026-01-02T15:04:05Z; 'polylog backup list' shows the cuts", command.ExitUsage)
+					return command.Hinted(fmt.Errorf("--at %q is not a time", at),
+						"write it like 2026-01-02T15:04:05Z; 'polylog backup list' shows the cuts", command.ExitUsage)
 				}
 			}
-			r, err := command.AskWithProgress[apitypes.BackupReport](cmd.Context(), a.Invocation, &c, "POST", "/v1/backup/verify", &asked, "verifying")
+			r, err := command.AskWithProgress[apitypes.BackupReport](cmd.Context(),
+				a.Invocation, &c, "POST", "/v1/backup/verify", &asked, "verifying")
 			if err == nil {
 				err = a.Show(r, func(w io.Writer, _ bool) error { return showBackupReport(w, r) })
 			}
@@ -129,7 +131,8 @@ func (a *app) backupVerify() *cobra.Command {
 			if !r.Newest {
 				hint = "this says nothing about the newest cut, which 'polylog backup verify' checks"
 			}
-			return command.Hinted(fmt.Errorf("cut %d %s: %s", r.Cut.Sequence, apitypes.CutDamage(r.Restorable), r.Problems[0]), hint, command.ExitFailed)
+			return command.Hinted(fmt.Errorf("cut %d %s: %s", r.Cut.Sequence, apitypes.CutDamage(r.Restorable), r.Problems[0]),
+				hint, command.ExitFailed)
 		},
 	}
 	cmd.Flags().StringVar(&at, "at", "", "check the newest cut at or before this time, like 2026-01-02T15:04:05Z; default: the newest of all")

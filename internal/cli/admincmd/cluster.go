@@ -66,7 +66,9 @@ func (a *app) clusterSafe() *cobra.Command {
 	var c command.APIClient
 	var rack string
 	cmd := &cobra.Command{
-		Use: "safe-to-stop {NODE | --rack RACK}", Short: "Succeed if a node, or all nodes of a rack, can be stopped without an outage", Args: command.Args(0, 1),
+		Use:   "safe-to-stop {NODE | --rack RACK}",
+		Short: "Succeed if a node, or all nodes of a rack, can be stopped without an outage",
+		Args:  command.Args(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (rack == "") == (len(args) == 0 || args[0] == "") {
 				return command.Usage(errors.New("give either a node's id or --rack"), cmd.CommandPath())
@@ -80,7 +82,8 @@ func (a *app) clusterSafe() *cobra.Command {
 				return err
 			}
 			if !answer.Safe {
-				return command.Hinted(fmt.Errorf("it is not safe to stop %s: %s", what, answer.Why), "'polylog cluster status' shows more", command.ExitRefused)
+				return command.Hinted(fmt.Errorf("it is not safe to stop %s: %s", what, answer.Why),
+					"'polylog cluster status' shows more", command.ExitRefused)
 			}
 			_, err := fmt.Fprintf(a.Out, "%s can be stopped\n", what)
 			return err

@@ -38,7 +38,8 @@ func (a *app) clusterRetire() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&r.cancel, "cancel", false, "let retiring nodes stay")
 	cmd.Flags().BoolVar(&r.noWait, "no-wait", false, "return as soon as the moves are planned")
-	cmd.Flags().BoolVar(&r.ignoreMissing, "ignore-missing", false, "skip an address at which the cluster has no node, for example because it is retired already")
+	cmd.Flags().BoolVar(&r.ignoreMissing, "ignore-missing", false,
+		"skip an address at which the cluster has no node, for example because it is retired already")
 	return a.APIFlags(cmd, &r.client)
 }
 
@@ -52,7 +53,8 @@ func (r *retirement) run(ctx context.Context, names []string) error {
 	case err != nil || len(ids) == 0:
 		return err
 	case !r.cancel && !r.noWait && slices.Contains(ids, s.Node) && len(s.Nodes) > 1:
-		return command.Hinted(fmt.Errorf("node %d cannot report the end of its own retirement", s.Node), "ask a node that stays, with --http, or add --no-wait", command.ExitUsage)
+		return command.Hinted(fmt.Errorf("node %d cannot report the end of its own retirement", s.Node),
+			"ask a node that stays, with --http, or add --no-wait", command.ExitUsage)
 	}
 	method := "POST"
 	if r.cancel {
@@ -82,7 +84,8 @@ func (r *retirement) resolve(s *apitypes.Cluster, names []string) (ids []uint64,
 		return !slices.ContainsFunc(s.Nodes, func(n apitypes.ClusterNode) bool { return strconv.FormatUint(n.ID, 10) == name })
 	}
 	if s.Health == apitypes.ClusterStarting && (r.cancel || s.Leader == 0 || slices.ContainsFunc(names, unlisted)) {
-		return nil, command.Hinted(fmt.Errorf("the node is starting: %s", s.Why), "try again when it is ready, or ask another node", command.ExitRefused)
+		return nil, command.Hinted(fmt.Errorf("the node is starting: %s", s.Why),
+			"try again when it is ready, or ask another node", command.ExitRefused)
 	}
 	for _, name := range names {
 		before := len(ids)
@@ -97,7 +100,8 @@ func (r *retirement) resolve(s *apitypes.Cluster, names []string) (ids []uint64,
 		case err == nil:
 			ids = append(ids, id)
 		case len(ids) == before && !r.ignoreMissing:
-			return nil, command.Hinted(fmt.Errorf("no node has the id or address %q", name), "'polylog cluster status' lists the nodes", command.ExitNotFound)
+			return nil, command.Hinted(fmt.Errorf("no node has the id or address %q", name),
+				"'polylog cluster status' lists the nodes", command.ExitNotFound)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(ids))), nil
@@ -188,7 +192,8 @@ func watchMove(shard uint32, move apitypes.NewMove) moveWatcher {
 			doubts++
 			return doing, nil, nil
 		}
-		return "", nil, command.Hinted(fmt.Errorf("the cluster has given up the move to node %d", move.To), "'polylog cluster status' shows that node's state", command.ExitRefused)
+		return "", nil, command.Hinted(fmt.Errorf("the cluster has given up the move to node %d", move.To),
+			"'polylog cluster status' shows that node's state", command.ExitRefused)
 	}
 }
 
@@ -217,7 +222,8 @@ func (a *app) followMoves(ctx context.Context, c *command.APIClient, watch moveW
 			printer.Show(sumMoves(moves), time.Since(began))
 		}
 		if c.TimeoutFlag.Changed && time.Since(began) >= c.Limit {
-			return command.Hinted(fmt.Errorf("not finished after %s", c.Limit), "the moves continue; 'polylog cluster status' shows them", command.ExitRefused)
+			return command.Hinted(fmt.Errorf("not finished after %s", c.Limit),
+				"the moves continue; 'polylog cluster status' shows them", command.ExitRefused)
 		}
 		select {
 		case <-poll.C:

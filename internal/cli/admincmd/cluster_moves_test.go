@@ -19,9 +19,16 @@ func TestAMoveThatWasGivenUpFails(t *testing.T) {
 
 func TestRecoveryLabelsEveryRow(t *testing.T) {
 	var out strings.Builder
-	plan := apitypes.Recovery{Shard: 3, Lost: []uint64{3, 4}, Source: "replica", AlsoLost: []uint32{4, 7}, Topics: make([]apitypes.RecoveredTopic, shownTopics+1)}
+	plan := apitypes.Recovery{
+		Shard:    3,
+		Lost:     []uint64{3, 4},
+		Source:   "replica",
+		AlsoLost: []uint32{4, 7},
+		Topics:   make([]apitypes.RecoveredTopic, shownTopics+1),
+	}
 	plan.Queries = []apitypes.RecoveredQuery{{Tenant: "/", ID: "Q"}}
-	if err := showRecovery(&out, &plan, shownTopics); err != nil || strings.Contains(out.String(), "\n-") || !strings.Contains(out.String(), "shards 4,7") ||
+	err := showRecovery(&out, &plan, shownTopics)
+	if err != nil || strings.Contains(out.String(), "\n-") || !strings.Contains(out.String(), "shards 4,7") ||
 		!strings.Contains(out.String(), `"Q" in vhost "/" may lack`) {
 		t.Errorf("%v:\n%s", err, &out)
 	}

@@ -44,7 +44,8 @@ func (a *app) clusterRecover() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch given := cmd.Flags().Changed; {
 			case given("shard") && (given("data-dir") || sure), !given("shard") && given("lose-nodes"):
-				return command.Hinted(errors.New("these flags do not go together"), "use --shard with --lose-nodes, or --data-dir with --lose-the-others", command.ExitUsage)
+				return command.Hinted(errors.New("these flags do not go together"),
+					"use --shard with --lose-nodes, or --data-dir with --lose-the-others", command.ExitUsage)
 			case given("shard"):
 				return a.recoverShard(cmd.Context(), &c, shard, lose)
 			case !sure:
@@ -60,7 +61,8 @@ func (a *app) clusterRecover() *cobra.Command {
 				return startcmd.ExplainRefusal(err)
 			}
 			_, err = fmt.Fprintf(a.Out, "node %d is the only one of its cluster now; start it, and invite others\n"+
-				"they must have empty folders: a second recovered folder would be a second cluster\n%s\n", id, storage.ReusedOffsets(filepath.Join(dir, storage.OffsetsFile)))
+				"they must have empty folders: a second recovered folder would be a second cluster\n%s\n",
+				id, storage.ReusedOffsets(filepath.Join(dir, storage.OffsetsFile)))
 			return err
 		},
 	}
@@ -82,7 +84,11 @@ func (a *app) recoverShard(ctx context.Context, c *command.APIClient, shard uint
 		if err := a.Show(plan, func(w io.Writer, _ bool) error { return showRecovery(w, &plan, shownTopics) }); err != nil {
 			return err
 		}
-		return command.Hinted(errors.New("nothing was changed"), fmt.Sprintf("add --lose-nodes %s if those nodes can never run again", command.JoinNumbers(plan.Lost)), command.ExitUsage)
+		return command.Hinted(
+			errors.New("nothing was changed"),
+			fmt.Sprintf("add --lose-nodes %s if those nodes can never run again", command.JoinNumbers(plan.Lost)),
+			command.ExitUsage,
+		)
 	}
 	var asked apitypes.Recover
 	for _, id := range lose {
@@ -107,7 +113,11 @@ func showRecovery(w io.Writer, r *apitypes.Recovery, topics int) error {
 	}
 	t := command.NewTable(w, "shard", fmt.Sprint(r.Shard))
 	t.Row("lost nodes, retired permanently", command.JoinNumbers(r.Lost))
-	t.Row("continues at", fmt.Sprintf("node %d, from %s", r.Keeper, map[string]string{"replica": "its replica", "backup": "the backup", "nothing": "nothing"}[r.Source]))
+	t.Row("continues at", fmt.Sprintf("node %d, from %s", r.Keeper, map[string]string{
+		"replica": "its replica",
+		"backup":  "the backup",
+		"nothing": "nothing",
+	}[r.Source]))
 	t.Row("may be lost", loss)
 	if r.Shard != 0 {
 		t.Row("affected", command.Plural(r.Partitions, "partition")+", and the offsets, transactions, keys and query state in this shard")
@@ -132,7 +142,8 @@ func showRecovery(w io.Writer, r *apitypes.Recovery, topics int) error {
 		t.Row("more queries", "-o json lists them")
 	}
 	if len(r.AlsoLost) > 0 {
-		t.Row("also to be recovered", "shard"+command.TextIf("s", len(r.AlsoLost) > 1)+" "+command.JoinNumbers(r.AlsoLost)+"; without --lose-nodes, the command names each shard's own lost nodes")
+		t.Row("also to be recovered", "shard"+command.TextIf("s", len(r.AlsoLost) > 1)+
+			" "+command.JoinNumbers(r.AlsoLost)+"; without --lose-nodes, the command names each shard's own lost nodes")
 	}
 	return t.Flush()
 }

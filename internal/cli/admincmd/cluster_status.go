@@ -74,7 +74,10 @@ func showShards(w io.Writer, s *apitypes.Cluster) error {
 	}
 	t := command.NewTable(w, columns...)
 	for _, x := range s.Shards {
-		cells := []any{x.ID, nodeCell(x.Leader), command.JoinNumbers(x.Voters), command.JoinNumbers(x.Learners), x.Behind, command.TextIf(display.Size(int64(x.Bytes)), x.Bytes > 0)}
+		cells := []any{
+			x.ID, nodeCell(x.Leader), command.JoinNumbers(x.Voters), command.JoinNumbers(x.Learners),
+			x.Behind, command.TextIf(display.Size(int64(x.Bytes)), x.Bytes > 0),
+		}
 		t.Row(append(cells, loadCells(x.Load)...)[:len(columns)]...)
 	}
 	if err := t.Flush(); err != nil {
@@ -119,7 +122,8 @@ func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {
 		if n.SafeToStop != nil {
 			safe = cmp.Or(command.TextIf("yes", n.SafeToStop.Safe), "no")
 		}
-		t.Row(n.ID, n.Address, command.JoinNonEmpty(n.State, command.TextIf("retiring", n.Retiring)), n.Leads, keeps, n.Version, n.Rack, n.DiskText(), safe)
+		t.Row(n.ID, n.Address, command.JoinNonEmpty(n.State, command.TextIf("retiring", n.Retiring)),
+			n.Leads, keeps, n.Version, n.Rack, n.DiskText(), safe)
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -143,7 +143,9 @@ func (a *app) compareDefinitions(ctx context.Context, c *command.APIClient, all 
 
 // importDefinitions imports definitions and shows the progress on a terminal. The report is nil
 // if the server is RabbitMQ, which sends none.
-func (a *app) importDefinitions(ctx context.Context, c *command.APIClient, path string, all json.RawMessage) (*apitypes.ImportReport, error) {
+func (a *app) importDefinitions(
+	ctx context.Context, c *command.APIClient, path string, all json.RawMessage,
+) (*apitypes.ImportReport, error) {
 	var report *apitypes.ImportReport
 	err := c.Follow(ctx, "POST", path, all, func(line json.RawMessage) error {
 		var l apitypes.ImportLine
@@ -187,7 +189,8 @@ func (a *app) showImport(file string, r *apitypes.ImportReport) error {
 	case r.Error != "":
 		return command.Hinted(errors.New(r.Error), "the import can be repeated", command.ExitRefused)
 	case r.Failed > 0:
-		return command.Hinted(fmt.Errorf("%s could not be imported:\n%s", command.Plural(int(r.Failed), "definition"), strings.Join(failures, "\n")), "", command.ExitRefused)
+		return command.Hinted(fmt.Errorf("%s could not be imported:\n%s",
+			command.Plural(int(r.Failed), "definition"), strings.Join(failures, "\n")), "", command.ExitRefused)
 	}
 	return nil
 }

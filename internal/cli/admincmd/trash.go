@@ -68,15 +68,18 @@ func (c *trashChoice) find(cmd *cobra.Command, names []string) (*apitypes.Trashe
 	})
 	switch len(list) {
 	case 0:
-		return nil, command.Hinted(errors.New("there is no such object in the trash"), "'polylog trash list' shows what it has", command.ExitNotFound)
+		return nil, command.Hinted(errors.New("there is no such object in the trash"),
+			"'polylog trash list' shows what it has", command.ExitNotFound)
 	case 1:
 		return &list[0], nil
 	}
 	var choices []string
 	for _, x := range list {
-		choices = append(choices, fmt.Sprintf("--id %d (deleted %s, %s)", x.ID, x.Deleted.Format(time.RFC3339), command.Plural(int(x.Offsets), "offset")))
+		choices = append(choices, fmt.Sprintf("--id %d (deleted %s, %s)",
+			x.ID, x.Deleted.Format(time.RFC3339), command.Plural(int(x.Offsets), "offset")))
 	}
-	return nil, command.Hinted(fmt.Errorf("%d objects in the trash are called %s", len(list), names[0]), "choose "+strings.Join(choices, " or "), command.ExitRefused)
+	return nil, command.Hinted(fmt.Errorf("%d objects in the trash are called %s", len(list), names[0]),
+		"choose "+strings.Join(choices, " or "), command.ExitRefused)
 }
 
 func trashPath(x *apitypes.Trashed) string { return "/v1/trash/" + strconv.FormatUint(x.ID, 10) }

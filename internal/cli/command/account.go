@@ -30,7 +30,8 @@ func writeAccount(w io.Writer, a *apitypes.Account, wide bool) error {
 	t = NewTable(w, "REMOVED AT", "FROM", "OFFSETS", "REASON", "TARGET")
 	for i := range a.Recent {
 		r := &a.Recent[i]
-		t.Row(r.Until.Format(time.RFC3339), fmt.Sprintf("%s/%d", r.Topic, r.Partition), fmt.Sprintf("%d to %d", r.First, r.Last), r.Label(), r.Target)
+		t.Row(r.Until.Format(time.RFC3339), fmt.Sprintf("%s/%d", r.Topic, r.Partition),
+			fmt.Sprintf("%d to %d", r.First, r.Last), r.Label(), r.Target)
 	}
 	return t.Flush()
 }

@@ -55,8 +55,10 @@ type APIClient struct {
 func (a *Invocation) APIFlags(cmd *cobra.Command, c *APIClient) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.Base, "http", a.Getenv(HTTPEnv, DefaultHTTP), "HTTP address of the server; also "+HTTPEnv)
-	f.StringVarP(&c.User, "user", "u", a.Getenv(UserEnv, ""), "name:password to log in with; also "+UserEnv+". Not needed on the server's machine")
-	f.DurationVar(&c.Limit, "timeout", cmp.Or(a.HTTPTimeout, 10*time.Second), "how long to wait for the server; if not given, changes have no time limit")
+	f.StringVarP(&c.User, "user", "u", a.Getenv(UserEnv, ""),
+		"name:password to log in with; also "+UserEnv+". Not needed on the server's machine")
+	f.DurationVar(&c.Limit, "timeout", cmp.Or(a.HTTPTimeout, 10*time.Second),
+		"how long to wait for the server; if not given, changes have no time limit")
 	c.TimeoutFlag, c.Progress = f.Lookup("timeout"), a.NewStatusLine()
 	a.tlsFlags(cmd, &c.TLS)
 	f.Lookup("user").DefValue = "" // --help must not show a password from the environment
@@ -70,7 +72,14 @@ func (a *Invocation) APIFlags(cmd *cobra.Command, c *APIClient) *cobra.Command {
 }
 
 // shown maps each noun with name completion to its collection in the HTTP API.
-var shown = map[string]string{"queue": "queues", "stream": "streams", "exchange": "exchanges", "sns": SNSTopics, "vhost": "tenants", "user": "users"}
+var shown = map[string]string{
+	"queue":    "queues",
+	"stream":   "streams",
+	"exchange": "exchanges",
+	"sns":      SNSTopics,
+	"vhost":    "tenants",
+	"user":     "users",
+}
 
 // complete offers the names of existing objects, except for commands that create or list them.
 func (c *APIClient) complete(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
@@ -106,7 +115,8 @@ func (c *APIClient) Path(noun, name, verb string) string {
 	path := "/v1/" + noun
 	if name != "" {
 		segment := url.PathEscape(name)
-		if name == "_" || strings.Contains("/"+name+"/", "//") || strings.Contains("/"+name+"/", "/./") || strings.Contains("/"+name+"/", "/../") {
+		if name == "_" || strings.Contains("/"+name+"/", "//") ||
+			strings.Contains("/"+name+"/", "/./") || strings.Contains("/"+name+"/", "/../") {
 			segment = "_"
 			query.Set("name", name)
 		}
@@ -175,7 +185,11 @@ func (c *APIClient) Follow(ctx context.Context, method, path string, body any, t
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silent := time.AfterFunc(c.Limit, func() {
-		cancel(HintedError{fmt.Errorf("the server has not responded for %s", c.Limit), "it may still be working; --timeout sets how long to wait", ExitUnreachable})
+		cancel(HintedError{
+			fmt.Errorf("the server has not responded for %s", c.Limit),
+			"it may still be working; --timeout sets how long to wait",
+			ExitUnreachable,
+		})
 	})
 	defer silent.Stop()
 	answer, err := c.Send(ctx, method, path, body)
@@ -222,7 +236,8 @@ func (c *APIClient) Send(ctx context.Context, method, path string, body any) (*h
 		return first, err
 	}
 	if second, err := c.sendAs(ctx, "", method, withoutLogin, body); err == nil {
-		if c.trusted = second.Header.Get(apitypes.Trusted) != ""; c.trusted {
+		c.trusted = second.Header.Get(apitypes.Trusted) != ""
+		if c.trusted {
 			_ = first.Body.Close()
 			return second, nil
 		}
@@ -234,7 +249,11 @@ func (c *APIClient) Send(ctx context.Context, method, path string, body any) (*h
 // sendAs sends one request. The login is name:password, or "" for none.
 func (c *APIClient) sendAs(ctx context.Context, login, method, path string, body any) (*http.Response, error) {
 	if c.Base == "" || c.Limit <= 0 {
-		return nil, HintedError{errors.New("--http is empty, or --timeout is not positive"), "--http takes host:port or a URL, --timeout a duration such as 10s", ExitUsage}
+		return nil, HintedError{
+			errors.New("--http is empty, or --timeout is not positive"),
+			"--http takes host:port or a URL, --timeout a duration such as 10s",
+			ExitUsage,
+		}
 	}
 	var content io.Reader
 	if body != nil {

@@ -47,7 +47,9 @@ func CompleteFlag(cmd *cobra.Command, flag string, names cobra.CompletionFunc) {
 }
 
 // names asks the server for completions. It offers none if the server is unreachable.
-func (a *Invocation) names(cmd *cobra.Command, ask func(context.Context, *kafkaclient.Client) ([]string, error)) ([]string, cobra.ShellCompDirective) {
+func (a *Invocation) names(
+	cmd *cobra.Command, ask func(context.Context, *kafkaclient.Client) ([]string, error),
+) ([]string, cobra.ShellCompDirective) {
 	if a.ApplyProfile(cmd) != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
@@ -65,7 +67,8 @@ func (a *Invocation) names(cmd *cobra.Command, ask func(context.Context, *kafkac
 
 // CompleteWords completes a flag with fixed words.
 func CompleteWords(cmd *cobra.Command, flag string, words ...string) {
-	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
+	// Fails only for an unknown flag.
+	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // Codecs returns the names of the compression codecs.

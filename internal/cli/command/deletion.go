@@ -37,7 +37,8 @@ func (d *Deletion) Path(path string) string {
 func (a *Invocation) ReportDeletion(outcome string, trash *apitypes.InTrash) error {
 	_, err := fmt.Fprintln(a.Out, outcome)
 	if trash != nil {
-		fmt.Fprintf(a.Err, "  it is in the trash until %s; an administrator can undo this with 'polylog trash restore --id %d'\n", trash.Expires.Format(time.RFC3339), trash.ID)
+		fmt.Fprintf(a.Err, "  it is in the trash until %s; an administrator can undo this with 'polylog trash restore --id %d'\n",
+			trash.Expires.Format(time.RFC3339), trash.ID)
 	}
 	return err
 }

@@ -29,7 +29,8 @@ func (a *Invocation) KafkaFlags(cmd *cobra.Command) *cobra.Command {
 			brokers = v
 		}
 	}
-	cmd.Flags().StringSliceVarP(&a.Brokers, "brokers", "b", strings.Split(brokers, ","), "Kafka addresses of the server, host:port; also "+brokersEnv)
+	cmd.Flags().StringSliceVarP(&a.Brokers, "brokers", "b", strings.Split(brokers, ","),
+		"Kafka addresses of the server, host:port; also "+brokersEnv)
 	cmd.Flags().DurationVar(&a.Timeout, "timeout", 10*time.Second, "how long to wait for the server, retries included")
 	cmd.Flags().StringVarP(&a.User, "user", "u", "", "name:password; also "+UserEnv+". Not needed on the server's machine")
 	a.tlsFlags(cmd, &a.TLS)
@@ -72,7 +73,8 @@ func (a *Invocation) ConnectKafka(ctx context.Context) (*kafkaclient.Client, err
 		Brokers: brokers, ClientID: id, Timeout: a.Timeout, TLS: secure, User: a.loginFor(brokers), ReadCommitted: a.ReadCommitted,
 	}
 	client, err := kafkaclient.Connect(ctx, options)
-	if options.User = a.Getenv(UserEnv, ""); options.User != "" && errors.Is(err, kafkaclient.ErrLoginRequired) { // a local server with require-login
+	options.User = a.Getenv(UserEnv, "")
+	if options.User != "" && errors.Is(err, kafkaclient.ErrLoginRequired) { // a local server with require-login
 		return kafkaclient.Connect(ctx, options)
 	}
 	return client, err
@@ -89,7 +91,8 @@ func addresses(ctx context.Context, brokers []string) ([]string, error) {
 		_, port, err := net.SplitHostPort(b) // the port is optional
 		if err == nil {
 			var n int
-			if n, err = net.DefaultResolver.LookupPort(ctx, "tcp", port); n == 0 {
+			n, err = net.DefaultResolver.LookupPort(ctx, "tcp", port)
+			if n == 0 {
 				err = errors.New("no port")
 			}
 		} else if !strings.Contains(b, "/") {

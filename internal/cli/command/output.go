@@ -83,7 +83,8 @@ func NewTable(w io.Writer, columns ...string) *Table {
 func (t *Table) Row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, c := range cells {
-		if texts[i] = display.Escape(fmt.Sprint(c), ""); texts[i] == "" {
+		texts[i] = display.Escape(fmt.Sprint(c), "")
+		if texts[i] == "" {
 			texts[i] = "-"
 		} else if utf8.RuneCountInString(texts[i]) > widestAligned {
 			t.long.cells, texts[i] = append(t.long.cells, texts[i]), "\x00"

@@ -51,7 +51,11 @@ func (a *Invocation) LoadProfiles() (*ProfileFile, error) {
 		return file, nil //nolint:nilerr // there are no profiles
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return nil, HintedError{fmt.Errorf("other users can access %s, which may hold passwords", file.path), "run: chmod 600 " + file.path, ExitUsage}
+		return nil, HintedError{
+			fmt.Errorf("other users can access %s, which may hold passwords", file.path),
+			"run: chmod 600 " + file.path,
+			ExitUsage,
+		}
 	}
 	text, err := os.ReadFile(file.path)
 	if err == nil {
@@ -104,7 +108,8 @@ func ReplacePrivateFile(path string, content []byte) error {
 		return err
 	}
 	_, err = temp.Write(content)
-	if err = errors.Join(err, temp.Sync(), temp.Close()); err == nil {
+	err = errors.Join(err, temp.Sync(), temp.Close())
+	if err == nil {
 		err = os.Rename(temp.Name(), path)
 	}
 	if err != nil {
@@ -117,7 +122,11 @@ func ReplacePrivateFile(path string, content []byte) error {
 func (f *ProfileFile) Find(name string) (Profile, error) {
 	p, ok := f.Profiles[name]
 	if !ok {
-		return nil, HintedError{fmt.Errorf("there is no profile %s", name), "'polylog profile list' shows the existing ones, 'polylog profile create' creates one", ExitNotFound}
+		return nil, HintedError{
+			fmt.Errorf("there is no profile %s", name),
+			"'polylog profile list' shows the existing ones, 'polylog profile create' creates one",
+			ExitNotFound,
+		}
 	}
 	return p, nil
 }
@@ -165,7 +174,11 @@ func (a *Invocation) ApplyProfile(cmd *cobra.Command) error {
 		if p[missing] != "" {
 			missing = "http"
 		}
-		return HintedError{fmt.Errorf("profile %s has no address for this command", name), fmt.Sprintf("add one: polylog profile create %s --%s HOST:PORT", name, missing), ExitUsage}
+		return HintedError{
+			fmt.Errorf("profile %s has no address for this command", name),
+			fmt.Sprintf("add one: polylog profile create %s --%s HOST:PORT", name, missing),
+			ExitUsage,
+		}
 	}
 	plaintext := flags.Changed("tls") && flags.Lookup("tls").Value.String() == "false"
 	for key, value := range p {

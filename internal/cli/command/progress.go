@@ -70,7 +70,11 @@ func AskWithProgress[R any](ctx context.Context, a *Invocation, c *APIClient, me
 	case last.Error != "":
 		return nil, HintedError{Err: errors.New(last.Error), Code: ExitRefused}
 	case errors.Is(err, context.DeadlineExceeded) && last.Progress != nil && last.Progress.Problem != "":
-		return nil, HintedError{fmt.Errorf("not finished after %s: %s", c.Limit, last.Progress.Problem), "'polylog health' shows whether the problem lasts", ExitRefused}
+		return nil, HintedError{
+			fmt.Errorf("not finished after %s: %s", c.Limit, last.Progress.Problem),
+			"'polylog health' shows whether the problem lasts",
+			ExitRefused,
+		}
 	case err != nil:
 		return nil, err
 	}

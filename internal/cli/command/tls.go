@@ -31,7 +31,8 @@ type TLSFlags struct {
 func (a *Invocation) tlsFlags(cmd *cobra.Command, s *TLSFlags) {
 	f := cmd.Flags()
 	f.BoolVar(&s.on, "tls", a.Getenv(tlsEnv, "") != "", "use TLS; also "+tlsEnv+"=1. The other --tls flags imply it")
-	f.StringVar(&s.CA, "tls-ca", a.Getenv(tlsCAEnv, ""), "PEM file of the certificate authorities to trust instead of the system's; also "+tlsCAEnv)
+	f.StringVar(&s.CA, "tls-ca", a.Getenv(tlsCAEnv, ""),
+		"PEM file of the certificate authorities to trust instead of the system's; also "+tlsCAEnv)
 	f.StringVar(&s.cert, "tls-cert", a.Getenv(tlsCertEnv, ""), "PEM file of the client certificate; also "+tlsCertEnv)
 	f.StringVar(&s.key, "tls-key", a.Getenv(tlsKeyEnv, ""), "PEM file of the client certificate's key; also "+tlsKeyEnv)
 	f.String("profile", a.Getenv(ProfileEnv, ""), "take addresses, login and TLS from this profile instead of the current one; also "+ProfileEnv)

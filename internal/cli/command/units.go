@@ -62,7 +62,8 @@ func KafkaUnits(name string) Unit {
 	switch {
 	case strings.HasSuffix(name, ".ms"):
 		return inMilliseconds
-	case strings.HasSuffix(name, ".bytes"), strings.HasSuffix(name, ".bytes.per.second"), strings.HasSuffix(name, "_byte_rate"), name == "s3.part.size":
+	case strings.HasSuffix(name, ".bytes"), strings.HasSuffix(name, ".bytes.per.second"),
+		strings.HasSuffix(name, "_byte_rate"), name == "s3.part.size":
 		return inBytes
 	}
 	return nil

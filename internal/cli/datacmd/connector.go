@@ -23,7 +23,8 @@ import (
 
 func (a *app) connectorCommand() *cobra.Command {
 	return command.Noun("connector", "Run connectors to and from PostgreSQL, S3 and HTTP",
-		a.connectorPlugins(), a.connectorValidate(), a.connectorCreate(), a.connectorAlter(), a.connectorList(), a.connectorStatus(), a.connectorConfig(),
+		a.connectorPlugins(), a.connectorValidate(), a.connectorCreate(),
+		a.connectorAlter(), a.connectorList(), a.connectorStatus(), a.connectorConfig(),
 		a.connectorAction("pause", "PUT", "paused", "Pause a connector"),
 		a.connectorResume(),
 		a.connectorAction("stop", "PUT", "stopped", "Stop a connector, so that its offsets can be changed"),
@@ -56,12 +57,14 @@ func settingsFlag(cmd *cobra.Command) func(name string, pairs []string) (rest.Cr
 		if err != nil {
 			return given, err
 		}
-		if given.Name = cmp.Or(name, given.Name); given.Name != "" {
+		given.Name = cmp.Or(name, given.Name)
+		if given.Name != "" {
 			given.Config["name"] = given.Name
 		}
 		for i, pair := range pairs {
 			name, value, ok := strings.Cut(pair, "=")
-			if given.Config[name] = value; !ok { // not quoted: it may be a part of a password
+			given.Config[name] = value
+			if !ok { // not quoted: it may be a part of a password
 				return given, command.Usage(fmt.Errorf("setting %d is not SETTING=VALUE", i+1), cmd.CommandPath())
 			}
 			// A connector ignores settings that it does not know, so only the server may refuse a value.
@@ -93,18 +96,23 @@ func readConnectorFile(name string) (rest.Create, error) {
 }
 
 func (a *app) connectorPlugins() *cobra.Command {
-	cmd := &cobra.Command{Use: "plugins [CLASS]", Short: "List the classes of connectors, converters and transforms, or the settings of one", Args: command.Args(0, 1)}
+	cmd := &cobra.Command{
+		Use:   "plugins [CLASS]",
+		Short: "List the classes of connectors, converters and transforms, or the settings of one",
+		Args:  command.Args(0, 1),
+	}
 	return a.FormatFlag(a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		if len(args) == 0 {
 			return showList(a, call, "/connector-plugins?connectorsOnly=false", []string{"TYPE", "CLASS", "DESCRIPTION"},
 				func(p rest.Plugin) []any { return []any{p.Type, p.Class, p.Description} })
 		}
-		return showList(a, call, "/connector-plugins/"+url.PathEscape(args[0])+"/config", []string{"SETTING", "DEFAULT", "DESCRIPTION"}, func(d rest.Definition) []any {
-			if d.Required {
-				d.DefaultValue = new("(required)")
-			}
-			return []any{d.Name, *cmp.Or(d.DefaultValue, new("")), d.Documentation}
-		})
+		return showList(a, call, "/connector-plugins/"+url.PathEscape(args[0])+"/config",
+			[]string{"SETTING", "DEFAULT", "DESCRIPTION"}, func(d rest.Definition) []any {
+				if d.Required {
+					d.DefaultValue = new("(required)")
+				}
+				return []any{d.Name, *cmp.Or(d.DefaultValue, new("")), d.Documentation}
+			})
 	}))
 }
 
@@ -124,7 +132,11 @@ func showList[T any](a *app, call connectCall, path string, columns []string, ro
 }
 
 func (a *app) connectorValidate() *cobra.Command {
-	cmd := &cobra.Command{Use: "validate [NAME] [SETTING=VALUE...]", Short: "Check settings and test the connection, without creating anything", Args: command.Args(0, -1)}
+	cmd := &cobra.Command{
+		Use:   "validate [NAME] [SETTING=VALUE...]",
+		Short: "Check settings and test the connection, without creating anything",
+		Args:  command.Args(0, -1),
+	}
 	settings := settingsFlag(cmd)
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		name := ""
@@ -140,7 +152,8 @@ func (a *app) connectorValidate() *cobra.Command {
 		if config["connector.class"] == "" {
 			return command.Usage(errors.New("the setting connector.class is required"), cmd.CommandPath())
 		}
-		if err := call("PUT", "/connector-plugins/"+url.PathEscape(strings.TrimSpace(config["connector.class"]))+"/config/validate", config, &v); err != nil {
+		if err := call("PUT", "/connector-plugins/"+url.PathEscape(strings.TrimSpace(config["connector.class"]))+"/config/validate",
+			config, &v); err != nil {
 			return err
 		}
 		for _, c := range v.Configs {
@@ -195,7 +208,11 @@ func awaitSource(ctx context.Context, call connectCall, name string, limit time.
 			return nil
 		case limit > 0 && time.Since(started) >= limit:
 			reason := cmp.Or(s.Connector.Trace, "it is still starting")
-			return command.Hinted(fmt.Errorf("the connector was created, but after %s it may not capture changes yet: %s", limit, reason), "it keeps trying; "+hint, command.ExitFailed)
+			return command.Hinted(
+				fmt.Errorf("the connector was created, but after %s it may not capture changes yet: %s", limit, reason),
+				"it keeps trying; "+hint,
+				command.ExitFailed,
+			)
 		}
 		select {
 		case <-ctx.Done():
@@ -285,7 +302,11 @@ func (a *app) connectorStatus() *cobra.Command {
 }
 
 func (a *app) connectorConfig() *cobra.Command {
-	cmd := &cobra.Command{Use: "config NAME", Short: "Print a connector's settings as JSON; for an administrator, with the secrets", Args: command.Args(1, 1)}
+	cmd := &cobra.Command{
+		Use:   "config NAME",
+		Short: "Print a connector's settings as JSON; for an administrator, with the secrets",
+		Args:  command.Args(1, 1),
+	}
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		return a.printJSON(call, connectorPath(args[0])+"/config")
 	})
@@ -302,9 +323,10 @@ func (a *app) printJSON(call connectCall, path string) error {
 }
 
 func (a *app) connectorAction(verb, method, done, short string) *cobra.Command {
-	return a.connectorVerb(&cobra.Command{Use: verb + " NAME", Short: short, Args: command.Args(1, 1)}, func(call connectCall, args []string) error {
-		return a.reportConnector(args[0], done, call(method, connectorPath(args[0])+"/"+verb, nil, nil))
-	})
+	return a.connectorVerb(&cobra.Command{Use: verb + " NAME", Short: short, Args: command.Args(1, 1)},
+		func(call connectCall, args []string) error {
+			return a.reportConnector(args[0], done, call(method, connectorPath(args[0])+"/"+verb, nil, nil))
+		})
 }
 
 func (a *app) connectorResume() *cobra.Command {
@@ -332,13 +354,19 @@ func (a *app) connectorSnapshot() *cobra.Command {
 		Example: "  polylog connector snapshot shop public.customers",
 	}
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
-		return a.reportConnector(args[0], "will take a snapshot of "+args[1], call("POST", connectorPath(args[0])+"/snapshot", rest.Snapshot{Table: args[1]}, nil))
+		return a.reportConnector(args[0], "will take a snapshot of "+args[1],
+			call("POST", connectorPath(args[0])+"/snapshot", rest.Snapshot{Table: args[1]}, nil))
 	})
 }
 
 func (a *app) connectorOffsets() *cobra.Command {
-	cmd := &cobra.Command{Use: "offsets NAME", Short: "Print a connector's offsets as JSON, or change those of a stopped one", Args: command.Args(1, 1)}
-	set, reset := cmd.Flags().String("set", "", "new offsets, as JSON in the form that is printed"), cmd.Flags().Bool("reset", false, "forget all offsets")
+	cmd := &cobra.Command{
+		Use:   "offsets NAME",
+		Short: "Print a connector's offsets as JSON, or change those of a stopped one",
+		Args:  command.Args(1, 1),
+	}
+	set, reset := cmd.Flags().String("set", "", "new offsets, as JSON in the form that is printed"),
+		cmd.Flags().Bool("reset", false, "forget all offsets")
 	cmd.MarkFlagsMutuallyExclusive("set", "reset")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		switch path := connectorPath(args[0]) + "/offsets"; {
@@ -353,7 +381,11 @@ func (a *app) connectorOffsets() *cobra.Command {
 }
 
 func (a *app) connectorDelete() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; a new one with its name continues from its position", Args: command.Args(1, 1)}
+	cmd := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a connector; a new one with its name continues from its position",
+		Args:  command.Args(1, 1),
+	}
 	forget := cmd.Flags().Bool("forget", false, "also remove the kept position and settings, and a sink's group connect-NAME and offsets in its database")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		var left rest.Message

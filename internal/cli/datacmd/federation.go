@@ -10,7 +10,8 @@ import (
 )
 
 func (a *app) federationCommand() *cobra.Command {
-	return command.Noun("federation", "Set and delete federation upstreams, and list the links", a.federationSet(), a.federationList(), a.federationDelete())
+	return command.Noun("federation", "Set and delete federation upstreams, and list the links",
+		a.federationSet(), a.federationList(), a.federationDelete())
 }
 
 // upstreamComponent is the component under which RabbitMQ's runtime parameters store upstreams.
@@ -19,7 +20,9 @@ const upstreamComponent = "federation-upstream"
 func (a *app) federationSet() *cobra.Command {
 	var c command.APIClient
 	cmd := &cobra.Command{
-		Use: "set UPSTREAM uri=URI SETTING=VALUE...", Short: "Define an upstream: another server to fetch messages from", Args: command.Args(2, -1),
+		Use:   "set UPSTREAM uri=URI SETTING=VALUE...",
+		Short: "Define an upstream: another server to fetch messages from",
+		Args:  command.Args(2, -1),
 		Long: "Define another AMQP server as an upstream, as in RabbitMQ's federation. Exchanges and queues under a policy with\n" +
 			"federation-upstream=UPSTREAM fetch messages from their namesakes on the upstream. An exchange fetches the messages\n" +
 			"that match its bindings; a queue fetches only while its consumers are idle.\n\n" +
@@ -76,7 +79,9 @@ func (a *app) federationList() *cobra.Command {
 func (a *app) federationDelete() *cobra.Command {
 	var c command.APIClient
 	cmd := &cobra.Command{
-		Use: "delete UPSTREAM...", Short: "Delete upstreams, and the messages still queued there for federated exchanges", Args: command.Args(1, -1),
+		Use:   "delete UPSTREAM...",
+		Short: "Delete upstreams, and the messages still queued there for federated exchanges",
+		Args:  command.Args(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			for _, name := range names {
 				if err := c.Ask(cmd.Context(), "DELETE", parameterPath(&c, upstreamComponent, name), nil, nil); err != nil {

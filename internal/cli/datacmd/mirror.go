@@ -64,7 +64,8 @@ func mirrorLag(ms int64) time.Duration {
 func showMirror(w io.Writer, m *apitypes.Mirror) error {
 	t := command.NewTable(w, "mirror", m.Name)
 	t.Row("state", m.State)
-	t.Row("from", strings.TrimSpace(strings.Join(m.From, ",")+" "+command.JoinNonEmpty(command.TextIf("tls", m.TLS), command.TextIf("user="+m.User, m.User != ""))))
+	t.Row("from", strings.TrimSpace(strings.Join(m.From, ",")+
+		" "+command.JoinNonEmpty(command.TextIf("tls", m.TLS), command.TextIf("user="+m.User, m.User != ""))))
 	t.Row("copies", command.JoinNonEmpty("topics="+m.Settings.Topics, command.TextIf("groups="+m.Settings.Groups, m.Settings.Groups != ""),
 		command.TextIf("acl-users="+m.Settings.ACLUsers, m.Settings.ACLs), command.TextIf("schemas="+m.Registry, m.Registry != "")))
 	if m.OffsetsAt != nil && m.Settings.Groups != "" {
@@ -118,7 +119,8 @@ func showMirrorTopics(w io.Writer, topics []apitypes.MirrorTopic) error {
 	t := command.NewTable(w, "TOPIC", "PARTITIONS", "STATE", "LAG", "BEHIND", "LATE", "REMARK")
 	for i := range topics {
 		x := &topics[i]
-		t.Row(x.Name+command.TextIf(" in "+x.Vhost, x.Vhost != "/"), x.Partitions, x.State, x.LagRecords, mirrorLag(x.LagMs), x.LateRecords, x.Remark())
+		t.Row(x.Name+command.TextIf(" in "+x.Vhost, x.Vhost != "/"), x.Partitions,
+			x.State, x.LagRecords, mirrorLag(x.LagMs), x.LateRecords, x.Remark())
 	}
 	return t.Flush()
 }

@@ -104,12 +104,14 @@ func (a *app) newMirror(ctx context.Context, f *mirrorFlags) (_ *apitypes.NewMir
 	if err != nil {
 		return nil, err
 	}
-	if m.IntervalMs = f.interval.Milliseconds(); m.IntervalMs == 0 && f.interval != 0 {
+	m.IntervalMs = f.interval.Milliseconds()
+	if m.IntervalMs == 0 && f.interval != 0 {
 		return nil, fmt.Errorf("--interval must be at least %v", mirror.MinInterval)
 	}
 	if f.rate != "" {
 		rate, err := config.ParseSize(f.rate)
-		if m.BytesPerSecond = int64(rate); err != nil {
+		m.BytesPerSecond = int64(rate)
+		if err != nil {
 			return nil, fmt.Errorf("--max-rate: %w", err)
 		}
 	}

@@ -33,7 +33,8 @@ func (a *app) mirrorStartJobs() *cobra.Command {
 				return showMirrorJobs(w, result.Jobs)
 			})
 			if failed := result.Count(apitypes.JobFailed); err == nil && failed > 0 {
-				return command.Hinted(fmt.Errorf("%s did not start", command.Plural(failed, "job")), "remove the cause and repeat the command, or use --discard", command.ExitFailed)
+				return command.Hinted(fmt.Errorf("%s did not start", command.Plural(failed, "job")),
+					"remove the cause and repeat the command, or use --discard", command.ExitFailed)
 			}
 			return err
 		},

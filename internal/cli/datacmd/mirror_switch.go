@@ -63,7 +63,8 @@ func (a *app) newMirrorAction(verb, short, done string, takesTopics bool) *mirro
 			if m.asked.AcceptRollback {
 				return showRollback(w, change.Rollback)
 			}
-			if fmt.Fprintf(w, "nothing was changed; %s would concern %s\n", verb, count); len(change.Topics) == 0 {
+			fmt.Fprintf(w, "nothing was changed; %s would concern %s\n", verb, count)
+			if len(change.Topics) == 0 {
 				return nil
 			}
 			return showMirrorTopics(w, change.Topics)
@@ -91,8 +92,10 @@ func (a *app) mirrorPause() *cobra.Command {
 func (a *app) mirrorResume() *cobra.Command {
 	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed, and retrying %s", true)
 	m.none = "resumed"
-	m.Flags().BoolVar(&m.asked.AcceptGaps, "accept-gaps", false, "go on without the records that the source has removed before they were copied")
-	m.Flags().BoolVar(&m.asked.AcceptRollback, "accept-rollback", false, "replace the definitions and state here with the older ones of a source that has gone back")
+	m.Flags().BoolVar(&m.asked.AcceptGaps, "accept-gaps", false,
+		"go on without the records that the source has removed before they were copied")
+	m.Flags().BoolVar(&m.asked.AcceptRollback, "accept-rollback", false,
+		"replace the definitions and state here with the older ones of a source that has gone back")
 	return m.Command
 }
 
@@ -129,7 +132,8 @@ func (a *app) mirrorFailover() *cobra.Command {
 }
 
 func (a *app) mirrorDiverged() *cobra.Command {
-	m := a.newMirrorAction("diverged", "Copy what the source has beyond the switch into TOPIC.diverged", "saved the diverged records of %s", true)
+	m := a.newMirrorAction("diverged", "Copy what the source has beyond the switch into TOPIC.diverged",
+		"saved the diverged records of %s", true)
 	m.none = "the source has no records beyond the switch"
 	m.finish = func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error {
 		return m.awaitOpen(ctx, name, func(saved *apitypes.MirrorTopic) bool {
@@ -143,7 +147,8 @@ func (a *app) mirrorDiverged() *cobra.Command {
 
 func (a *app) mirrorDelete() *cobra.Command {
 	m := a.newMirrorAction("delete", "Delete a mirror; its open topics stay", "deleted, with %s", false)
-	m.Flags().BoolVar(&m.asked.DeleteTopics, "delete-topics", false, "also delete the topics that have not opened, and copied strings and items")
+	m.Flags().BoolVar(&m.asked.DeleteTopics, "delete-topics", false,
+		"also delete the topics that have not opened, and copied strings and items")
 	return m.Command
 }
 
@@ -167,12 +172,15 @@ func (m *mirrorAction) awaitOpen(ctx context.Context, name string, chosen func(*
 		if err := cannotOpen(status.State, closed); err != nil {
 			return command.Hinted(err, "see 'polylog mirror status "+name+"'", command.ExitFailed)
 		}
-		waiting := fmt.Sprintf("waiting for %s; %s: %s", command.Plural(len(closed), "topic"), closed[0].Name, cmp.Or(closed[0].Reason, closed[0].State))
+		waiting := fmt.Sprintf("waiting for %s; %s: %s",
+			command.Plural(len(closed), "topic"), closed[0].Name, cmp.Or(closed[0].Reason, closed[0].State))
 		if m.client.TimeoutFlag.Changed && time.Since(started) >= m.client.Limit {
-			return command.Hinted(fmt.Errorf("after %s, still %s", m.client.Limit, waiting), "the mirror goes on; see 'polylog mirror status "+name+"'", command.ExitFailed)
+			return command.Hinted(fmt.Errorf("after %s, still %s", m.client.Limit, waiting),
+				"the mirror goes on; see 'polylog mirror status "+name+"'", command.ExitFailed)
 		}
 		// Without a terminal, each new reason gets a line, at most one in a second.
-		if m.client.Progress.Show("%s", waiting); m.client.Progress.Terminal == nil && waiting != last && time.Since(printed) >= time.Second {
+		m.client.Progress.Show("%s", waiting)
+		if m.client.Progress.Terminal == nil && waiting != last && time.Since(printed) >= time.Second {
 			last, printed = waiting, time.Now()
 			fmt.Fprintln(m.stderr, waiting)
 		}

@@ -11,7 +11,8 @@ import (
 )
 
 func (a *app) shovelCommand() *cobra.Command {
-	return command.Noun("shovel", "Set, list and delete shovels, which move messages between servers", a.shovelSet(), a.shovelList(), a.shovelDelete())
+	return command.Noun("shovel", "Set, list and delete shovels, which move messages between servers",
+		a.shovelSet(), a.shovelList(), a.shovelDelete())
 }
 
 // shovelInfo is a shovel as RabbitMQ's management API shows it.

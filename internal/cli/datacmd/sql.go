@@ -28,7 +28,8 @@ func (a *app) sqlCommand() *cobra.Command {
 			"  polylog sql -f pipeline.sql --define region=eu\n  polylog sql test pipeline_test.sql",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return command.Hinted(fmt.Errorf("there is no 'polylog sql %.40s'", args[0]), "pass statements with -e, or a file with -f; see 'polylog sql --help'", command.ExitUsage)
+				return command.Hinted(fmt.Errorf("there is no 'polylog sql %.40s'", args[0]),
+					"pass statements with -e, or a file with -f; see 'polylog sql --help'", command.ExitUsage)
 			}
 			return nil
 		},
@@ -98,8 +99,11 @@ func (a *app) readScripts(ctx context.Context, texts, files []string) (scripts [
 		var script *sqlscript.Script
 		if path == "-" {
 			script, err = sqlscript.Read(command.Interruptible(ctx, a.In))
-		} else if script, err = sqlscript.ReadFile(path); errors.Is(err, os.ErrNotExist) {
-			return nil, command.Hinted(err, "--file takes a file of statements, --execute the statements themselves, and --format the output format", command.ExitFailed)
+		} else {
+			script, err = sqlscript.ReadFile(path)
+			if errors.Is(err, os.ErrNotExist) {
+				return nil, command.Hinted(err, "--file takes a file of statements, --execute the statements themselves, and --format the output format", command.ExitFailed)
+			}
 		}
 		if err != nil {
 			return nil, err

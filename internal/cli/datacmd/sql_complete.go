@@ -48,11 +48,13 @@ func (sh *sqlShell) onKey(ctx context.Context, line string, pos int, key rune) (
 		}
 	}
 	if len(candidates) == 1 || len(string(common)) > len(word) {
-		start := line[:pos-len(word)] + string(common) + command.TextIf(" ", len(candidates) == 1 && pos == len(line) && !strings.HasSuffix(candidates[0], "("))
+		start := line[:pos-len(word)] + string(common) +
+			command.TextIf(" ", len(candidates) == 1 && pos == len(line) && !strings.HasSuffix(candidates[0], "("))
 		return start + line[pos:], len(start), true
 	}
 	more := len(candidates) - listedCompletions
-	fmt.Fprintln(sh.app.Out, strings.Join(candidates[:min(len(candidates), listedCompletions)], "  ")+command.TextIf(fmt.Sprintf("  and %d more", more), more > 0))
+	fmt.Fprintln(sh.app.Out, strings.Join(candidates[:min(len(candidates), listedCompletions)], "  ")+
+		command.TextIf(fmt.Sprintf("  and %d more", more), more > 0))
 	return "", 0, false
 }
 
@@ -76,7 +78,9 @@ func completeSQL(names *ksqltypes.Names, before, after string) (word string, can
 	}
 	fold := func(text string) string { return strings.ToUpper(strings.TrimPrefix(text, "`")) }
 	for _, candidates = range groups {
-		candidates = slices.DeleteFunc(candidates, func(c string) bool { return !strings.HasPrefix(fold(c), fold(word)) || display.Escape(c, "") != c })
+		candidates = slices.DeleteFunc(candidates, func(c string) bool {
+			return !strings.HasPrefix(fold(c), fold(word)) || display.Escape(c, "") != c
+		})
 		if len(candidates) > 0 {
 			break
 		}
@@ -88,7 +92,8 @@ func completeSQL(names *ksqltypes.Names, before, after string) (word string, can
 // quotedTopics returns the topics as strings, if a string after the given words names a topic. With
 // closed, the line already has the closing quote.
 func quotedTopics(names *ksqltypes.Names, before []string, closed bool) (all []string) {
-	if len(before) == 0 || !slices.Contains([]string{"FROM", "JOIN", "PRINT", "TOPIC", "KAFKA_TOPIC", "DEAD_LETTER_TOPIC"}, before[len(before)-1]) {
+	if len(before) == 0 ||
+		!slices.Contains([]string{"FROM", "JOIN", "PRINT", "TOPIC", "KAFKA_TOPIC", "DEAD_LETTER_TOPIC"}, before[len(before)-1]) {
 		return nil
 	}
 	for _, topic := range names.Topics {

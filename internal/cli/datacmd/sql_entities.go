@@ -33,7 +33,14 @@ func writeEntity(w io.Writer, e *ksqltypes.Entity, wide bool) error {
 		var queries []ksqltypes.Query
 		for i := range e.QueryDescriptions {
 			d := &e.QueryDescriptions[i]
-			queries = append(queries, ksqltypes.Query{ID: d.ID, QueryString: d.StatementText, Sinks: d.Sinks, QueryType: d.QueryType, State: stateOf(d), Details: d.Details})
+			queries = append(queries, ksqltypes.Query{
+				ID:          d.ID,
+				QueryString: d.StatementText,
+				Sinks:       d.Sinks,
+				QueryType:   d.QueryType,
+				State:       stateOf(d),
+				Details:     d.Details,
+			})
 		}
 		p.queries("QUERY", queries, true)
 	case ksqltypes.TypeQueries:
@@ -167,7 +174,8 @@ func (p *entityPrinter) columns(fields []ksqltypes.Field) {
 
 func (p *entityPrinter) source(d *ksqltypes.SourceDescription) {
 	p.facts(
-		"Name", d.Name, "Type", strings.ToLower(d.Type), "Topic", d.Topic+", "+command.Plural(d.Partitions, "partition"), "Key format", d.KeyFormat,
+		"Name", d.Name, "Type", strings.ToLower(d.Type),
+		"Topic", d.Topic+", "+command.Plural(d.Partitions, "partition"), "Key format", d.KeyFormat,
 		"Value format", d.ValueFormat, "Window", *cmp.Or(d.WindowType, new(string)), "Timestamp", d.Timestamp, "Owner", d.Owner,
 		"Connector", d.Connector, "Source table", d.SourceTable,
 	)
@@ -231,17 +239,20 @@ func stateOf(d *ksqltypes.QueryDescription) string { return *cmp.Or(d.State, new
 
 func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 	facts := []string{
-		"Query", d.ID, "Type", typeOfQuery(d.QueryType, &d.Details), "State", stateOf(d), "Failure", d.Failure, "Warning", d.Warning, "Owner", d.Owner,
+		"Query", d.ID, "Type", typeOfQuery(d.QueryType, &d.Details), "State", stateOf(d),
+		"Failure", d.Failure, "Warning", d.Warning, "Owner", d.Owner,
 		"Sources", strings.Join(d.Sources, ", "), "Sink", strings.Join(d.Sinks, ", "),
 	}
 	if s := d.Status; s != nil {
 		facts = append(facts, "Rebuild", s.Rebuild,
-			"Lag", fmt.Sprintf("%s, %d in flight", command.Plural(int(s.Lag), "record"), s.InFlight), "Rows", fmt.Sprintf("%d in, %d out", s.RecordsIn, s.RecordsOut),
+			"Lag", fmt.Sprintf("%s, %d in flight", command.Plural(int(s.Lag), "record"), s.InFlight),
+			"Rows", fmt.Sprintf("%d in, %d out", s.RecordsIn, s.RecordsOut),
 			"Dropped", ksqltypes.FormatCounts(s.Dropped), "Not dropped", ksqltypes.FormatCounts(s.Events),
 			"Tasks", fmt.Sprint(s.Tasks, command.TextIf(fmt.Sprintf(", of which %d did not answer", s.UnknownTasks), s.UnknownTasks > 0)))
 		if s.FixedBytes > 0 {
 			facts = append(facts, "Suspended", s.Suspended,
-				"Memory", fmt.Sprintf("%s of state, %s of buffers, %s fixed", display.Size(s.MemoryBytes), display.Size(s.BufferBytes), display.Size(s.FixedBytes)))
+				"Memory", fmt.Sprintf("%s of state, %s of buffers, %s fixed",
+					display.Size(s.MemoryBytes), display.Size(s.BufferBytes), display.Size(s.FixedBytes)))
 		}
 		for _, problem := range s.Errors {
 			facts = append(facts, "Last error", problem)

@@ -63,7 +63,8 @@ func (h *sqlHistory) remember(lines []string) error {
 		entries = slices.Compact(append(entries, strings.TrimPrefix(entry, " ")))
 		return entries[max(len(entries)-maxHistory, 0):]
 	}
-	if h.entries = added(h.entries); h.path == "" || syntax.HasSecrets(strings.Join(lines, "\n")) {
+	h.entries = added(h.entries)
+	if h.path == "" || syntax.HasSecrets(strings.Join(lines, "\n")) {
 		return nil
 	}
 	// Reading the file again keeps the entries that other shells have saved meanwhile.

@@ -42,7 +42,8 @@ func (s *sqlSession) query(ctx context.Context, piece syntax.Piece) error {
 	if answer.Header.Get("Content-Type") == ksqltypes.Text {
 		read = s.readRecords
 	}
-	if err = read(answer.Body, piece); err == nil {
+	err = read(answer.Body, piece)
+	if err == nil {
 		return nil
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -82,7 +83,8 @@ func quoteJSON(text string) []byte {
 func (s *sqlSession) readRows(body io.Reader, piece syntax.Piece) (err error) {
 	elements := json.NewDecoder(body)
 	var first ksqltypes.Element
-	if _, err = elements.Token(); err == nil {
+	_, err = elements.Token()
+	if err == nil {
 		err = elements.Decode(&first)
 	}
 	if err != nil {
@@ -104,7 +106,8 @@ func (s *sqlSession) readRows(body io.Reader, piece syntax.Piece) (err error) {
 	var problems []string
 	for count := 0; err == nil; {
 		var e ksqltypes.Element
-		if err = elements.Decode(&e); e.Row != nil {
+		err = elements.Decode(&e)
+		if e.Row != nil {
 			count++
 		}
 		switch {
@@ -115,7 +118,8 @@ func (s *sqlSession) readRows(body io.Reader, piece syntax.Piece) (err error) {
 			}
 		case e.Row == nil:
 			err = t.flush()
-			if s.warnOf(&e, problems); e.ErrorMessage != nil {
+			s.warnOf(&e, problems)
+			if e.ErrorMessage != nil {
 				return sqlRefusal(e.ErrorMessage, piece)
 			}
 			s.finish(&e, count)
@@ -206,7 +210,8 @@ func (t *rowTable) add(cells []string) error {
 		cells[i] = display.Escape(cells[i], "")
 		t.widths[i] = max(t.widths[i], min(sqlscript.Width(cells[i]), widestColumn))
 	}
-	if t.pending = append(t.pending, cells); t.live || len(t.pending) == alignedRows {
+	t.pending = append(t.pending, cells)
+	if t.live || len(t.pending) == alignedRows {
 		return t.flush()
 	}
 	return nil
@@ -216,7 +221,8 @@ func (t *rowTable) flush() error {
 	var b bytes.Buffer
 	for _, cells := range t.pending {
 		for i, cell := range cells {
-			if b.WriteString(cell); i < len(cells)-1 {
+			b.WriteString(cell)
+			if i < len(cells)-1 {
 				b.WriteString(strings.Repeat(" ", 3+max(t.widths[i]-sqlscript.Width(cell), 0)))
 			}
 		}

@@ -62,7 +62,8 @@ func (s *sqlSession) statement(ctx context.Context, script *sqlscript.Script, pi
 			s.properties[st.Name] = st.Value
 		}
 	case *syntax.Define:
-		if s.define(st.Name, st.Value); st.Undefine {
+		s.define(st.Name, st.Value)
+		if st.Undefine {
 			delete(s.variables, st.Name)
 		}
 	case *syntax.RunScript:
@@ -90,7 +91,12 @@ func (s *sqlSession) define(name, value string) {
 func (s *sqlSession) send(ctx context.Context, endpoint string, piece syntax.Piece) (*http.Response, error) {
 	method, body := http.MethodGet, any(nil)
 	if piece.Text != "" {
-		method, body = http.MethodPost, ksqltypes.Request{KSQL: piece.Text, Properties: s.properties, Variables: s.variables, ReportProblems: true}
+		method, body = http.MethodPost, ksqltypes.Request{
+			KSQL:           piece.Text,
+			Properties:     s.properties,
+			Variables:      s.variables,
+			ReportProblems: true,
+		}
 	}
 	answer, err := s.client.Send(ctx, method, s.client.Path("sql/"+endpoint, "", ""), body)
 	if err != nil {
@@ -108,7 +114,8 @@ func (s *sqlSession) send(ctx context.Context, endpoint string, piece syntax.Pie
 	case json.Unmarshal(text, &failure) == nil && failure.Type != "":
 		return nil, sqlRefusal(&failure, piece)
 	case answer.StatusCode == http.StatusNotFound:
-		return nil, command.Hinted(fmt.Errorf("%s has no SQL API", s.client.Base), "--http takes the HTTP address of a Polylog server that is new enough", command.ExitFailed)
+		return nil, command.Hinted(fmt.Errorf("%s has no SQL API", s.client.Base),
+			"--http takes the HTTP address of a Polylog server that is new enough", command.ExitFailed)
 	}
 	return nil, command.RefusedBy(answer, text)
 }
@@ -220,7 +227,8 @@ func yamlOf(tokens *json.Decoder) (*yaml.Node, error) {
 	case string:
 		err = node.Encode(token)
 	case json.Delim:
-		if node.Kind, node.Value = yaml.SequenceNode, ""; token == '{' {
+		node.Kind, node.Value = yaml.SequenceNode, ""
+		if token == '{' {
 			node.Kind = yaml.MappingNode
 		}
 		for tokens.More() {

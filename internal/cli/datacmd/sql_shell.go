@@ -82,7 +82,8 @@ func (s *sqlSession) converse(ctx context.Context, size func() (width, height in
 		if width, height, err := size(); err == nil && width > 0 {
 			_ = sh.editor.SetSize(width, height) // the next write fails too
 		}
-		if sh.editor.SetPrompt("sql> "); len(sh.lines) > 0 {
+		sh.editor.SetPrompt("sql> ")
+		if len(sh.lines) > 0 {
 			sh.editor.SetPrompt("  -> ")
 		}
 		sh.history.recalled = false
@@ -168,7 +169,8 @@ func newKeyboard(ctx context.Context, in io.Reader) *keyboard {
 func (k *keyboard) Read(p []byte) (int, error) {
 	for k.ahead == "" {
 		var open bool
-		if k.ahead, open = <-k.typed; !open {
+		k.ahead, open = <-k.typed
+		if !open {
 			return 0, io.EOF
 		}
 	}

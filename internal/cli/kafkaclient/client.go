@@ -85,11 +85,15 @@ func connectFirst(ctx context.Context, opts Options) (*Client, error) {
 	defer cancel()
 	_, err = kafka.SeedBrokers()[0].Request(limited, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 	if timedOut(err) {
-		err = &connectionError{address: opts.Brokers[0], err: fmt.Errorf("no response within %s: the server is stalled, or this is not a Kafka port", opts.Timeout)}
+		err = &connectionError{
+			address: opts.Brokers[0],
+			err:     fmt.Errorf("no response within %s: the server is stalled, or this is not a Kafka port", opts.Timeout),
+		}
 	}
 	if err != nil {
 		defer kafka.Close()
-		if err = translateAt(opts.Brokers[0], err); opts.User == "" && errors.Is(err, io.EOF) {
+		err = translateAt(opts.Brokers[0], err)
+		if opts.User == "" && errors.Is(err, io.EOF) {
 			// A server that needs a login answers ApiVersions, and closes the connection at any other request.
 			if _, failed := kafka.SeedBrokers()[0].Request(limited, kmsg.NewPtrApiVersionsRequest()); failed == nil {
 				err = fmt.Errorf("%s: %w", opts.Brokers[0], ErrLoginRequired)
@@ -178,7 +182,8 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	if !c.stop() {
 		n, err = 0, c.cause()
 	}
-	if c.stop = nil; timedOut(err) {
+	c.stop = nil
+	if timedOut(err) {
 		c.failure.err = err
 		return n, &c.failure
 	}
@@ -192,7 +197,8 @@ type bootstrap struct{ kafka *kgo.Client }
 func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	for _, seed := range b.kafka.SeedBrokers() {
 		resp, err = seed.Request(ctx, req)
-		if err = translate(err); !errors.Is(err, ErrUnreachable) {
+		err = translate(err)
+		if !errors.Is(err, ErrUnreachable) {
 			break
 		}
 	}

@@ -89,10 +89,13 @@ func fetchFrom(f *fakeServer, batch []byte, end int64) func(kmsg.Request) kmsg.R
 			return metadataOf([]*fakeServer{f}, 1)
 		}
 		p := kmsg.NewFetchResponseTopicPartition()
-		if p.HighWatermark = end; fetch.Topics[0].Partitions[0].FetchOffset < end {
+		p.HighWatermark = end
+		if fetch.Topics[0].Partitions[0].FetchOffset < end {
 			p.RecordBatches = batch
 		}
-		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Topic: "t", TopicID: topicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}}}
+		return &kmsg.FetchResponse{
+			Topics: []kmsg.FetchResponseTopic{{Topic: "t", TopicID: topicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}},
+		}
 	}
 }
 
@@ -104,7 +107,11 @@ func TestReadToCompactedEnd(t *testing.T) {
 	f := startFake(t, 1)
 	f.answer = fetchFrom(f, batch, 5)
 	got := ""
-	err := connect(t, f).Read(t.Context(), Reading{Topic: Topic{Name: "t", ID: topicID}, From: map[int32]int64{0: 0}, Until: map[int32]int64{0: 5}},
+	err := connect(t, f).Read(t.Context(), Reading{
+		Topic: Topic{Name: "t", ID: topicID},
+		From:  map[int32]int64{0: 0},
+		Until: map[int32]int64{0: 5},
+	},
 		func(d *Delivery) error { got += string(d.Value); return nil })
 	if err != nil || got != "a" {
 		t.Errorf("got %q, %v", got, err)
@@ -177,7 +184,8 @@ func TestRetryRepeatsTheSameBatch(t *testing.T) {
 			resp.ProducerID, resp.ProducerEpoch = 77, 3
 			return resp
 		case *kmsg.ProduceRequest:
-			switch tries++; tries {
+			tries++
+			switch tries {
 			case 1:
 				return produceAnswer(req, 6) // NOT_LEADER_OR_FOLLOWER
 			case 2:
@@ -354,7 +362,8 @@ func TestDeleteRecordsInPart(t *testing.T) {
 		for _, p := range d.Topics[0].Partitions {
 			rp := kmsg.NewDeleteRecordsResponseTopicPartition()
 			rp.Partition, rp.LowWatermark = p.Partition, p.Offset
-			switch asked[p.Partition]++; {
+			asked[p.Partition]++
+			switch {
 			case p.Partition == 1:
 				rp.ErrorCode = 44 // POLICY_VIOLATION
 			case p.Partition == 2 && asked[2] == 1:

@@ -142,7 +142,8 @@ func (rd *reader) start(_ context.Context, offsets map[string]map[int32]kgo.Offs
 	positions := map[int32]int64{}
 	rd.mu.Lock()
 	for n, committed := range offsets[rd.Topic.Name] {
-		if positions[n] = committed.EpochOffset().Offset; positions[n] < 0 {
+		positions[n] = committed.EpochOffset().Offset
+		if positions[n] < 0 {
 			positions[n] = rd.From[n]
 		}
 		offsets[rd.Topic.Name][n] = kgo.NewOffset().At(positions[n])
@@ -235,7 +236,8 @@ func (rd *reader) check(ctx context.Context, from map[int32]int64, afterSilence 
 			rd.positions[n] = p.next
 		}
 	}
-	switch rd.checking = false; {
+	rd.checking = false
+	switch {
 	case err == nil || rd.received && retriable(err):
 		rd.silent = false
 	case timedOut(err) && !afterSilence:

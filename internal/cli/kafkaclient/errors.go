@@ -124,7 +124,8 @@ func (e *Error) Error() string {
 	if known := kerr.TypedErrorForCode(int16(e.Code)); known != nil && Code(known.Code) == e.Code {
 		name, text = known.Message, strings.TrimSuffix(known.Description, ".")
 	}
-	if text = cmp.Or(e.Message, explanations[e.Code], text); text == "" {
+	text = cmp.Or(e.Message, explanations[e.Code], text)
+	if text == "" {
 		return name
 	}
 	return fmt.Sprintf("%s (%s)", text, name)

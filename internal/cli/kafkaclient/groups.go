@@ -186,7 +186,8 @@ func (c *Client) SeekGroup(ctx context.Context, group string, to map[string]map[
 		if len(refused) == 0 || len(refused) == len(all) {
 			return err
 		}
-		return fmt.Errorf("%w; %d of %d partitions are committed, not %s", translate(err), len(all)-len(refused), len(all), strings.Join(refused, ", "))
+		return fmt.Errorf("%w; %d of %d partitions are committed, not %s",
+			translate(err), len(all)-len(refused), len(all), strings.Join(refused, ", "))
 	})
 }
 

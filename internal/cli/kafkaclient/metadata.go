@@ -29,7 +29,8 @@ func (t Topic) Only(numbers []int32) (Topic, error) {
 			return t, fmt.Errorf("there is no partition %d: the topic has %d", n, len(t.Partitions))
 		}
 	}
-	if t.partial = len(numbers) > 0; t.partial {
+	t.partial = len(numbers) > 0
+	if t.partial {
 		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p Partition) bool { return !slices.Contains(numbers, p.Number) })
 	}
 	return t, nil

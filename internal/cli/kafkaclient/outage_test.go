@@ -77,7 +77,9 @@ func TestRejoinRepeatsNoRecord(t *testing.T) {
 	f.answer = func(req kmsg.Request) kmsg.Response {
 		switch req := req.(type) {
 		case *kmsg.FindCoordinatorRequest:
-			return &kmsg.FindCoordinatorResponse{Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{Key: "g", NodeID: 1, Host: "127.0.0.1", Port: f.port()}}}
+			return &kmsg.FindCoordinatorResponse{
+				Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{Key: "g", NodeID: 1, Host: "127.0.0.1", Port: f.port()}},
+			}
 		case *kmsg.JoinGroupRequest:
 			generation++
 			return &kmsg.JoinGroupResponse{Generation: generation, Protocol: new("range"), MemberID: "m", LeaderID: "other"}
@@ -85,15 +87,23 @@ func TestRejoinRepeatsNoRecord(t *testing.T) {
 			assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0}}}}
 			return &kmsg.SyncGroupResponse{MemberAssignment: assignment.AppendTo(nil)}
 		case *kmsg.OffsetFetchRequest:
-			topic := kmsg.OffsetFetchResponseGroupTopic{Topic: "t", TopicID: topicID, Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: -1, LeaderEpoch: -1}}}
-			return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{{Group: "g", Topics: []kmsg.OffsetFetchResponseGroupTopic{topic}}}}
+			topic := kmsg.OffsetFetchResponseGroupTopic{
+				Topic:      "t",
+				TopicID:    topicID,
+				Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: -1, LeaderEpoch: -1}},
+			}
+			return &kmsg.OffsetFetchResponse{
+				Groups: []kmsg.OffsetFetchResponseGroup{{Group: "g", Topics: []kmsg.OffsetFetchResponseGroupTopic{topic}}},
+			}
 		case *kmsg.HeartbeatRequest:
 			if req.Generation == 1 {
 				return &kmsg.HeartbeatResponse{ErrorCode: int16(UnknownMemberID)}
 			}
 		case *kmsg.OffsetCommitRequest:
 			committed.Store(req.Topics[0].Partitions[0].Offset)
-			return &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Topic: "t", TopicID: topicID, Partitions: []kmsg.OffsetCommitResponseTopicPartition{{}}}}}
+			return &kmsg.OffsetCommitResponse{
+				Topics: []kmsg.OffsetCommitResponseTopic{{Topic: "t", TopicID: topicID, Partitions: []kmsg.OffsetCommitResponseTopicPartition{{}}}},
+			}
 		case *kmsg.FetchRequest:
 			return fetchFrom(f, batchOf(t, 0, []string{"a", "b"}[:min(generation, 2)]...), int64(generation))(req)
 		case *kmsg.MetadataRequest:
@@ -103,7 +113,8 @@ func TestRejoinRepeatsNoRecord(t *testing.T) {
 	}
 	got := ""
 	err := connect(t, f).Read(t.Context(), Reading{Topic: Topic{Name: "t", ID: topicID}, Group: "g"}, func(d *Delivery) error {
-		if got += string(d.Value); len(got) == 2 {
+		got += string(d.Value)
+		if len(got) == 2 {
 			return errEnough
 		}
 		return nil

@@ -41,7 +41,9 @@ func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64
 //
 // A server answers without records and without an error while it loads them from its bucket. So
 // only a caller that lets the server wait learns reliably that they cannot be read.
-func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, at map[int32]int64, wait time.Duration) (map[int32]peeked, error) {
+func (c *Client) peek(
+	ctx context.Context, server kmsg.Requestor, topic Topic, at map[int32]int64, wait time.Duration,
+) (map[int32]peeked, error) {
 	found, pending := map[int32]peeked{}, maps.Clone(at)
 	var unreadable error
 	err := c.retry(ctx, retriable, func(ctx context.Context) error {
@@ -63,7 +65,14 @@ func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, a
 
 // peekOnce sends one fetch to one leader. Unless it fails, it removes at least one partition
 // from the map of pending partitions.
-func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partition, pending map[int32]int64, found map[int32]peeked, wait time.Duration) error {
+func (c *Client) peekOnce(
+	ctx context.Context,
+	topic Topic,
+	partitions []Partition,
+	pending map[int32]int64,
+	found map[int32]peeked,
+	wait time.Duration,
+) error {
 	partitions = slices.DeleteFunc(slices.Clone(partitions), func(p Partition) bool { _, ok := pending[p.Number]; return !ok })
 	if len(partitions) == 0 {
 		return UnknownTopic.Err()
@@ -94,7 +103,9 @@ func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partiti
 }
 
 // fetch sends one fetch request to a leader, which waits up to the given time for records.
-func (c *Client) fetch(ctx context.Context, topic Topic, leader int32, from map[int32]int64, wait time.Duration) (*kmsg.FetchResponse, error) {
+func (c *Client) fetch(
+	ctx context.Context, topic Topic, leader int32, from map[int32]int64, wait time.Duration,
+) (*kmsg.FetchResponse, error) {
 	t := kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}
 	for _, n := range slices.Sorted(maps.Keys(from)) {
 		f := kmsg.NewFetchRequestTopicPartition()

@@ -59,7 +59,8 @@ func (c *Client) AppendTimes(ctx context.Context, t Topic, at map[int32]int64) (
 					return err
 				}
 				ms, ok := wire.AppendTimeIn(&p.UnknownTags)
-				if supported = supported || ok; ms != 0 {
+				supported = supported || ok
+				if ms != 0 {
 					times[p.Partition] = ms
 				}
 			}

@@ -112,7 +112,8 @@ func (c *Client) listOffsets(ctx context.Context, topic string, partitions []Par
 	if len(partitions) == 0 {
 		return found, nil
 	}
-	if req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic}}; ts == AtEnd && c.opts.ReadCommitted {
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
+	if ts == AtEnd && c.opts.ReadCommitted {
 		req.IsolationLevel = 1
 	}
 	for _, p := range partitions {

@@ -57,7 +57,8 @@ func showReview(w io.Writer, r *apitypes.Review, wide bool) error {
 			}
 		}
 	}
-	_, err := fmt.Fprintf(w, "%s\nChecked %s. Check the rest yourself: %s.\n", text.String(), command.Plural(len(r.Nodes), "node"), apitypes.NotReviewed)
+	_, err := fmt.Fprintf(w, "%s\nChecked %s. Check the rest yourself: %s.\n",
+		text.String(), command.Plural(len(r.Nodes), "node"), apitypes.NotReviewed)
 	return err
 }
 
@@ -75,5 +76,6 @@ func reviewOutcome(r *apitypes.Review) error {
 	if r.Status == apitypes.ReviewUnknown {
 		return command.Hinted(errors.New("not fully checked: "+strings.Join(names, ", ")), "", command.ExitIncomplete)
 	}
-	return command.Hinted(errors.New("not ready for production: "+strings.Join(names, ", ")), "--skip leaves out the checks whose findings you accept", command.ExitFailed)
+	return command.Hinted(errors.New("not ready for production: "+strings.Join(names, ", ")),
+		"--skip leaves out the checks whose findings you accept", command.ExitFailed)
 }

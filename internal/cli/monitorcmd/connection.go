@@ -57,11 +57,15 @@ func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool)
 	for i := range connections {
 		x := &connections[i]
 		ifAMQP := func(n int64) string { return command.TextIf(strconv.FormatInt(n, 10), x.Deliveries != nil) }
-		cells := []any{x.Name, x.User, x.Vhost, ifAMQP(int64(x.Channels)), time.UnixMilli(x.Connected).UTC().Format(time.RFC3339), cmp.Or(x.GivenName, x.Client)}
+		cells := []any{
+			x.Name, x.User, x.Vhost, ifAMQP(int64(x.Channels)),
+			time.UnixMilli(x.Connected).UTC().Format(time.RFC3339), cmp.Or(x.GivenName, x.Client),
+		}
 		if wide {
 			cells = append(cells, x.State, ifAMQP(x.Received), ifAMQP(x.Sent), x.Software)
 		}
-		cells = append(cells, x.Protocol+command.TextIf("1.0", x.ProtocolVersion == "AMQP 1-0")+command.TextIf("+ws", strings.HasPrefix(x.ProtocolVersion, "Web "))+command.TextIf("+tls", x.TLS), x.Node)
+		cells = append(cells, x.Protocol+command.TextIf("1.0", x.ProtocolVersion == "AMQP 1-0")+
+			command.TextIf("+ws", strings.HasPrefix(x.ProtocolVersion, "Web "))+command.TextIf("+tls", x.TLS), x.Node)
 		if racks {
 			cells = append(cells, x.Rack, command.TextIf(strconv.FormatInt(x.CrossRack, 10), x.Rack != ""))
 		}
@@ -83,7 +87,11 @@ func (a *app) connectionClose() *cobra.Command {
 			}
 			return command.CheckThenApply(names, func(name string) error {
 				if !slices.ContainsFunc(open, func(x apitypes.Connection) bool { return x.Name == name && (node == 0 || x.Node == node) }) {
-					return command.ErrorAbout("connection", name, command.Hinted(errors.New("no open connection has this name"), "'polylog connection list' shows the open ones", command.ExitNotFound))
+					return command.ErrorAbout("connection", name, command.Hinted(
+						errors.New("no open connection has this name"),
+						"'polylog connection list' shows the open ones",
+						command.ExitNotFound,
+					))
 				}
 				return nil
 			}, func(name string) error {

@@ -30,7 +30,8 @@ func TestDumpRegistry(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = s.Broker().Registry.Tenant("").Register(t.Context(), subject.Name{Subject: "orders-value"}, registry.Request{Text: `"int"`})
-		if s.Stop(); err != nil {
+		s.Stop()
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := checkpoint.Dump(fs, "data/checkpoint", &pages); err != nil {

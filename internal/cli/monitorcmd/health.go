@@ -116,10 +116,16 @@ func showFinding(w io.Writer, f *apitypes.Finding) {
 		evidence = append(evidence, e.Name+" "+e.Value)
 	}
 	fmt.Fprintln(w)
-	if title = strings.TrimSpace(title); title != "" {
+	title = strings.TrimSpace(title)
+	if title != "" {
 		fmt.Fprintln(w, display.Escape(title, ""))
 	}
-	for _, line := range [][2]string{{"problem", f.Message}, {"cause", f.Cause}, {"evidence", strings.Join(evidence, ", ")}, {"next", f.Remedy}} {
+	for _, line := range [][2]string{
+		{"problem", f.Message},
+		{"cause", f.Cause},
+		{"evidence", strings.Join(evidence, ", ")},
+		{"next", f.Remedy},
+	} {
 		if line[1] != "" {
 			fmt.Fprintf(w, "  %-10s%s\n", line[0], display.Escape(line[1], ""))
 		}

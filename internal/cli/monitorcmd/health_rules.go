@@ -21,7 +21,8 @@ func (a *app) ruleCommand(cmd *cobra.Command, r *apitypes.HealthRule, remove *bo
 	var c command.APIClient
 	cmd.Long += "\n\n" + aboutHealthObjects
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if r.Kind, r.Name, _ = strings.Cut(args[len(args)-1], "/"); len(args) == 2 {
+		r.Kind, r.Name, _ = strings.Cut(args[len(args)-1], "/")
+		if len(args) == 2 {
 			r.Mute = strings.ToUpper(args[0])
 		}
 		for flag, field := range map[string]*string{"for": &r.For, "max-lag": &r.MaxLag} {

@@ -51,7 +51,8 @@ func (a *app) messageFind() *cobra.Command {
 			"The command fails if some messages were unreadable.",
 		Example: "  polylog message find Müller --since 1h\n  polylog message find --key A-58213 --in orders\n  polylog message find --id 0/1234 --in work",
 		RunE: func(cmd *cobra.Command, words []string) error {
-			if s.text = strings.Join(words, " "); s.text == "" && s.key == "" && s.id == "" {
+			s.text = strings.Join(words, " ")
+			if s.text == "" && s.key == "" && s.id == "" {
 				return command.Usage(errors.New("say what to find: TEXT, --key or --id"), cmd.CommandPath())
 			}
 			if s.limit < 0 || s.since < 0 {
@@ -63,7 +64,8 @@ func (a *app) messageFind() *cobra.Command {
 			}
 			shown := a.Show(found, func(w io.Writer, wide bool) error { return a.printSearch(w, found, wide, err == nil) })
 			if slices.ContainsFunc(found.Unsearched, func(u apitypes.Unsearched) bool { return u.Reason == apitypes.UnsearchedUnreadable }) {
-				return cmp.Or(err, shown, error(command.Hinted(errors.New("some messages could not be read"), "'polylog health' shows why", command.ExitRefused)))
+				return cmp.Or(err, shown, error(command.Hinted(errors.New("some messages could not be read"),
+					"'polylog health' shows why", command.ExitRefused)))
 			}
 			return cmp.Or(err, shown)
 		},
@@ -98,12 +100,14 @@ func (a *app) searchMessages(ctx context.Context, c *command.APIClient, s *messa
 			room = min(room, s.limit-len(all.Matches))
 		}
 		var part apitypes.Search
-		if err := c.Ask(ctx, "GET", command.WithQuery(command.WithQuery(path, "max", strconv.Itoa(room)), "cursor", all.Cursor), nil, &part); err != nil {
+		err := c.Ask(ctx, "GET", command.WithQuery(command.WithQuery(path, "max", strconv.Itoa(room)), "cursor", all.Cursor), nil, &part)
+		if err != nil {
 			return all, err
 		}
 		part.Matches, part.Unsearched = append(all.Matches, part.Matches...), append(all.Unsearched, part.Unsearched...)
 		part.Opaque.Add(all.Opaque)
-		if *all = part; all.Cursor == "" || s.limit > 0 && len(all.Matches) >= s.limit {
+		*all = part
+		if all.Cursor == "" || s.limit > 0 && len(all.Matches) >= s.limit {
 			slices.SortStableFunc(all.Matches, func(x, y apitypes.Match) int { return cmp.Compare(y.Written, x.Written) })
 			return all, nil
 		}
@@ -128,7 +132,8 @@ func (a *app) printSearch(w io.Writer, found *apitypes.Search, wide, succeeded b
 			return err
 		}
 	}
-	fmt.Fprintf(a.Err, "%d found among the %s searched (%s)\n", len(found.Matches), command.Plural(int(found.Records), "message"), display.Size(found.Bytes))
+	fmt.Fprintf(a.Err, "%d found among the %s searched (%s)\n",
+		len(found.Matches), command.Plural(int(found.Records), "message"), display.Size(found.Bytes))
 	if found.Cursor != "" && succeeded {
 		fmt.Fprintln(a.Err, "the search has stopped there; --num 0 searches to the end")
 	}

@@ -123,7 +123,8 @@ func writeExchanges(w io.Writer, exchanges []apitypes.Exchange, wide bool) error
 		}
 		cells := []any{name, x.Type}
 		if wide {
-			features := command.JoinNonEmpty(command.TextIf("durable", x.Durable), command.TextIf("auto-delete", x.AutoDelete), command.TextIf("internal", x.Internal))
+			features := command.JoinNonEmpty(command.TextIf("durable", x.Durable),
+				command.TextIf("auto-delete", x.AutoDelete), command.TextIf("internal", x.Internal))
 			cells = append(cells, features, command.ArgumentsText(x.Arguments), x.Unroutable.Total())
 		}
 		t.Row(cells...)

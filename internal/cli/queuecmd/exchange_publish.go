@@ -27,7 +27,8 @@ type publishing struct {
 }
 
 func (p *publishing) set(body []byte) {
-	if p.Payload, p.Encoding = string(body), "string"; !utf8.Valid(body) {
+	p.Payload, p.Encoding = string(body), "string"
+	if !utf8.Valid(body) {
 		p.Payload, p.Encoding = base64.StdEncoding.EncodeToString(body), "base64"
 	}
 }
@@ -90,7 +91,8 @@ func (a *app) publish(ctx context.Context, c *command.APIClient, exchange string
 		if err := c.Ask(ctx, "POST", path, p, &answer); err != nil {
 			return sent, lost, err
 		}
-		if sent++; !answer.Routed {
+		sent++
+		if !answer.Routed {
 			lost++
 		}
 		if sent%1000 == 0 {

@@ -30,7 +30,8 @@ func allPages[P, R any](ctx context.Context, c *command.APIClient, path string, 
 			return nil, err
 		}
 		rows, next := split(&page)
-		if all = append(all, rows...); next == "" {
+		all = append(all, rows...)
+		if next == "" {
 			return all, nil
 		}
 		at = command.WithQuery(path, "from", next)

@@ -20,7 +20,8 @@ import (
 
 func (a *app) queueCommand() *cobra.Command {
 	return command.Noun("queue", "Create, list, describe, alter, delete, purge, peek, redrive and copy queues",
-		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueAlter(), a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive(), a.queueCopy())
+		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueAlter(),
+		a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive(), a.queueCopy())
 }
 
 // queueArguments are the flags of 'queue create' that map to AMQP queue arguments.
@@ -174,10 +175,17 @@ func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 	t := command.NewTable(w, remarks.Columns(columns...)...)
 	for i := range queues {
 		q := &queues[i]
-		cells := []any{q.Name, command.OrUnknown(q.Ready, q.Unknown), command.OrUnknown(q.Unacked, q.Unknown), command.OrUnknown(q.Consumers, q.Unknown)}
+		cells := []any{
+			q.Name,
+			command.OrUnknown(q.Ready, q.Unknown),
+			command.OrUnknown(q.Unacked, q.Unknown),
+			command.OrUnknown(q.Consumers, q.Unknown),
+		}
 		if wide {
-			features := command.JoinNonEmpty(command.TextIf("durable", q.Durable), command.TextIf("auto-delete", q.AutoDelete), command.TextIf("exclusive", q.Exclusive))
-			cells = append(cells, command.OrUnknown(q.Scheduled, q.Unknown), command.OrUnknown(q.Dying, q.Unknown), command.OrUnknown(q.Bytes, q.Unknown), features, command.ArgumentsText(q.Arguments), q.Type)
+			features := command.JoinNonEmpty(command.TextIf("durable", q.Durable),
+				command.TextIf("auto-delete", q.AutoDelete), command.TextIf("exclusive", q.Exclusive))
+			cells = append(cells, command.OrUnknown(q.Scheduled, q.Unknown), command.OrUnknown(q.Dying, q.Unknown),
+				command.OrUnknown(q.Bytes, q.Unknown), features, command.ArgumentsText(q.Arguments), q.Type)
 		}
 		t.Row(remarks.Cells(q.Mirrored, cells...)...)
 	}
@@ -287,7 +295,11 @@ func (a *app) queueDelete() *cobra.Command {
 				if d.DryRun {
 					return d.Explain(cmd.Context(), a.Out, &c, apitypes.TypeQueue, name, "queue "+name+" would be deleted")
 				}
-				path := command.WithQuery(command.WithQuery(d.Path(c.Path("queues", name, "")), "if-unused", strconv.FormatBool(ifUnused)), "if-empty", strconv.FormatBool(ifEmpty))
+				path := command.WithQuery(
+					command.WithQuery(d.Path(c.Path("queues", name, "")), "if-unused", strconv.FormatBool(ifUnused)),
+					"if-empty",
+					strconv.FormatBool(ifEmpty),
+				)
 				var n apitypes.Count
 				if err := c.Ask(cmd.Context(), "DELETE", path, nil, &n); err != nil {
 					return err
@@ -314,9 +326,15 @@ func disposable(ctx context.Context, c *command.APIClient, name string, ifUnused
 	}
 	switch {
 	case ifUnused && q.Consumers > 0:
-		return command.HintedError{Err: fmt.Errorf("queue %s has %s", name, command.Plural(int(q.Consumers), "consumer")), Code: command.ExitRefused}
+		return command.HintedError{
+			Err:  fmt.Errorf("queue %s has %s", name, command.Plural(int(q.Consumers), "consumer")),
+			Code: command.ExitRefused,
+		}
 	case ifEmpty && q.Ready+q.Dying > 0:
-		return command.HintedError{Err: fmt.Errorf("queue %s has %s", name, command.Plural(int(q.Ready+q.Dying), "message")), Code: command.ExitRefused}
+		return command.HintedError{
+			Err:  fmt.Errorf("queue %s has %s", name, command.Plural(int(q.Ready+q.Dying), "message")),
+			Code: command.ExitRefused,
+		}
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func (a *app) queueCopy() *cobra.Command {
 			"and delivery counts start again, and SQS gives them new ids. The source does not change.",
 		Example: "  polylog queue copy jobs --from backup-host:15672 --from-user admin:secret",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			q.name, q.from.Tenant, q.from.Limit, q.from.TimeoutFlag, q.from.Progress = names[0], q.to.Tenant, q.to.Limit, q.to.TimeoutFlag, q.to.Progress
+			q.name, q.from.Tenant, q.from.Limit, q.from.TimeoutFlag, q.from.Progress =
+				names[0], q.to.Tenant, q.to.Limit, q.to.TimeoutFlag, q.to.Progress
 			q.from.User, q.from.KeepAlive, q.to.KeepAlive = cmp.Or(q.from.User, a.Getenv(command.FromUserEnv, "")), true, true
 			if strings.HasPrefix(q.from.Base, "https://") {
 				q.from.TLS = q.to.TLS
@@ -56,7 +57,8 @@ func (a *app) queueCopy() *cobra.Command {
 				return err
 			}
 			if err := q.run(cmd.Context(), end); err != nil {
-				return fmt.Errorf("%w; %s copied before: continue with --offset %d, which may repeat some", err, command.Plural(q.copied, "message"), q.next)
+				return fmt.Errorf("%w; %s copied before: continue with --offset %d, which may repeat some",
+					err, command.Plural(q.copied, "message"), q.next)
 			}
 			_, err = fmt.Fprintf(a.Out, "%s copied to queue %s\n", command.Plural(q.copied, "message"), q.name)
 			return err
@@ -83,10 +85,12 @@ func (q *queueCopy) check(ctx context.Context) (end int64, err error) {
 	case from.Topic || from.Type == apitypes.TypeStream:
 		return 0, command.Hinted(fmt.Errorf("%s is a topic or stream", q.name), "'polylog mirror create' copies it", command.ExitRefused)
 	case from.Unknown:
-		return 0, command.Hinted(fmt.Errorf("%s cannot read queue %s at present", q.from.Base, q.name), "try again later", command.ExitUnreachable)
+		return 0, command.Hinted(fmt.Errorf("%s cannot read queue %s at present", q.from.Base, q.name),
+			"try again later", command.ExitUnreachable)
 	case from.Scheduled > 0 && !q.skipDelayed:
 		return 0, command.Hinted(
-			fmt.Errorf("the source has %s, whose delay cannot be copied; nothing was copied", command.Plural(int(from.Scheduled), "delayed message")),
+			fmt.Errorf("the source has %s, whose delay cannot be copied; nothing was copied",
+				command.Plural(int(from.Scheduled), "delayed message")),
 			"wait, release them there with 'polylog schedule now', or leave them out with --skip-delayed", command.ExitRefused,
 		)
 	}
@@ -97,7 +101,8 @@ func (q *queueCopy) check(ctx context.Context) (end int64, err error) {
 func (q *queueCopy) run(ctx context.Context, end int64) error {
 	for q.next < end {
 		var page []apitypes.Message
-		path := command.WithQuery(command.WithQuery(q.from.Path("queues", q.name, "peek"), "max", strconv.Itoa(copyPage)), "from", strconv.FormatInt(q.next, 10))
+		path := command.WithQuery(command.WithQuery(q.from.Path("queues", q.name, "peek"), "max", strconv.Itoa(copyPage)),
+			"from", strconv.FormatInt(q.next, 10))
 		if err := q.from.Ask(ctx, "POST", path, nil, &page); err != nil {
 			return fmt.Errorf("at %s: %w", q.from.Base, err)
 		}
@@ -124,7 +129,8 @@ func (q *queueCopy) write(ctx context.Context, messages []apitypes.Message) (int
 	size := 0
 	for i := range messages {
 		encoded, err := encodeCopy(&messages[i])
-		if size += len(encoded); i > 0 && (err != nil || size > copyBytes) {
+		size += len(encoded)
+		if i > 0 && (err != nil || size > copyBytes) {
 			break
 		} else if err != nil {
 			return 0, err
@@ -139,7 +145,8 @@ func encodeCopy(m *apitypes.Message) (json.RawMessage, error) {
 	r := apitypes.NewRecord{Timestamp: &m.Timestamp}
 	r.Key, r.KeyBase64 = emptyOrBinary(m.Key)
 	var empty *string
-	if empty, r.ValueBase64 = emptyOrBinary(m.Value); empty != nil {
+	empty, r.ValueBase64 = emptyOrBinary(m.Value)
+	if empty != nil {
 		r.Value = json.RawMessage(`""`)
 	}
 	for _, h := range m.Headers {

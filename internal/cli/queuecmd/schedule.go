@@ -50,7 +50,8 @@ func (a *app) scheduleChange(verb, short, done string) *cobra.Command {
 		Example: "  polylog schedule list reminders\n  polylog schedule " + verb + " reminders 17",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list := []apitypes.Scheduled{}
-			if err := c.Ask(cmd.Context(), "GET", command.WithQuery(c.Path("queues", args[0], "schedule"), "max", "100000"), nil, &list); err != nil {
+			err := c.Ask(cmd.Context(), "GET", command.WithQuery(c.Path("queues", args[0], "schedule"), "max", "100000"), nil, &list)
+			if err != nil {
 				return err
 			}
 			for _, text := range args[1:] {
@@ -60,7 +61,8 @@ func (a *app) scheduleChange(verb, short, done string) *cobra.Command {
 				}
 				x, ok := scheduledAt(list, offset)
 				if !ok {
-					return command.Hinted(fmt.Errorf("message %d of queue %s is not scheduled", offset, args[0]), "'polylog schedule list' lists the scheduled messages", command.ExitNotFound)
+					return command.Hinted(fmt.Errorf("message %d of queue %s is not scheduled", offset, args[0]),
+						"'polylog schedule list' lists the scheduled messages", command.ExitNotFound)
 				}
 				if err := c.Ask(cmd.Context(), "POST", c.Path("queues", args[0], "schedule/"+verb), x, nil); err != nil {
 					return err

@@ -227,7 +227,8 @@ func (a *app) snsSubscribe() *cobra.Command {
 				return err
 			}
 			var s apitypes.Subscription
-			err = c.Ask(cmd.Context(), "POST", c.Path(command.SNSTopics, args[0], "subscriptions"), apitypes.NewSubscription{Queue: args[1], Attributes: set}, &s)
+			err = c.Ask(cmd.Context(), "POST", c.Path(command.SNSTopics, args[0], "subscriptions"),
+				apitypes.NewSubscription{Queue: args[1], Attributes: set}, &s)
 			return a.ReportOn(err, "queue %s subscribed, with the id %s\n", s.Queue, s.ID)
 		},
 	}

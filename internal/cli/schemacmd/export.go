@@ -46,7 +46,8 @@ func (a *app) schemaExport() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("encoding the schemas: %w", err)
 			}
-			if text = append(text, '\n'); len(args) == 1 && args[0] != "-" {
+			text = append(text, '\n')
+			if len(args) == 1 && args[0] != "-" {
 				return os.WriteFile(args[0], text, 0o600)
 			}
 			_, err = a.Out.Write(text)
@@ -123,7 +124,8 @@ func (c *Registry) configuredNames(ctx context.Context) (map[string]bool, error)
 			Subject string
 			Aliases []string
 		}
-		if err := c.getOptional(ctx, fmt.Sprint("/schemas?aliases=true&latestOnly=true&subjectPrefix=:*:&limit=20&offset=", offset), &page); err != nil {
+		err := c.getOptional(ctx, fmt.Sprint("/schemas?aliases=true&latestOnly=true&subjectPrefix=:*:&limit=20&offset=", offset), &page)
+		if err != nil {
 			return nil, err
 		}
 		offset += len(page)
@@ -159,7 +161,8 @@ func (c *Registry) exportSubject(ctx context.Context, name string, versioned boo
 	if err := c.getOptional(ctx, settingPath("mode", name), &mode); err != nil {
 		return s, err
 	}
-	if s.Name, s.Mode = name, mode.Mode; name == "" && s.Mode == writableMode {
+	s.Name, s.Mode = name, mode.Mode
+	if name == "" && s.Mode == writableMode {
 		s.Mode = "" // the default
 	}
 	switch alias := s.Config["alias"] != nil; {

@@ -48,7 +48,11 @@ func (a *app) schemaImport() *cobra.Command {
 			}
 			plan, err := planImport(wanted, existing, prune)
 			if err != nil {
-				return command.Hinted(fmt.Errorf("%w; nothing was changed", err), "import into another vhost with --vhost, or replace the versions here with --prune", command.ExitRefused)
+				return command.Hinted(
+					fmt.Errorf("%w; nothing was changed", err),
+					"import into another vhost with --vhost, or replace the versions here with --prune",
+					command.ExitRefused,
+				)
 			}
 			if err := plan.run(cmd.Context(), &c, wanted); err != nil {
 				return err
@@ -88,8 +92,9 @@ func (a *app) readRegistry(ctx context.Context, source *Registry, from string) (
 	source.Base = address.String()
 	if all, err = source.export(ctx); err != nil {
 		_, _, code := command.Explain(err)
-		return all, command.Hinted(fmt.Errorf("the source registry: %w", err), "check the URL, which on Polylog's HTTP port ends in /v1/registry; "+
-			"--source-user logs in, and --source-ca names a certificate authority", code)
+		return all, command.Hinted(fmt.Errorf("the source registry: %w", err),
+			"check the URL, which on Polylog's HTTP port ends in /v1/registry; "+
+				"--source-user logs in, and --source-ca names a certificate authority", code)
 	}
 	return all, nil
 }
@@ -211,7 +216,8 @@ func (p *importPlan) selectChanges(changes map[string]subjectChange) {
 		changed[v.Subject] = true
 	}
 	for name, s := range changes {
-		if !reflect.DeepEqual(s.own.Config, s.wanted.Config) || s.own.Mode != s.wanted.Mode || !slices.Equal(s.own.Associations, s.wanted.Associations) {
+		if !reflect.DeepEqual(s.own.Config, s.wanted.Config) || s.own.Mode != s.wanted.Mode ||
+			!slices.Equal(s.own.Associations, s.wanted.Associations) {
 			changed[name] = true
 			p.configured++
 		}
@@ -304,7 +310,8 @@ func (s subjectChange) prepare(ctx context.Context, c *Registry) error {
 		}
 	}
 	kept := func(v schemaVersion) bool {
-		return !v.Deleted && slices.ContainsFunc(s.wanted.Versions, func(w schemaVersion) bool { return !w.Deleted && w.Version == v.Version && w.ID == v.ID })
+		return !v.Deleted &&
+			slices.ContainsFunc(s.wanted.Versions, func(w schemaVersion) bool { return !w.Deleted && w.Version == v.Version && w.ID == v.ID })
 	}
 	if slices.Equal(s.own.Associations, s.wanted.Associations) && slices.ContainsFunc(s.own.Versions, kept) {
 		return nil

@@ -23,13 +23,15 @@ import (
 
 // AddRegistryFlag adds --http to produce and consume, which otherwise use only Kafka's protocol.
 func AddRegistryFlag(a *command.Invocation, cmd *cobra.Command, c *Registry) {
-	cmd.Flags().StringVar(&c.Base, "http", a.Getenv(command.HTTPEnv, ""), "HTTP address of the server, for its schemas; also "+command.HTTPEnv+". Needed unless --brokers is the default")
+	cmd.Flags().StringVar(&c.Base, "http", a.Getenv(command.HTTPEnv, ""),
+		"HTTP address of the server, for its schemas; also "+command.HTTPEnv+". Needed unless --brokers is the default")
 }
 
 // useKafkaFlags gives a registry client the login, TLS and timeout of the Kafka connection.
 func useKafkaFlags(a *command.Invocation, c *Registry) error {
 	if c.Base == "" && !slices.Equal(a.Brokers, []string{command.DefaultBrokers}) { // another server's ids mean other schemas
-		return command.Hinted(errors.New("the address of the server's schemas is not known"), "give --http or "+command.HTTPEnv+" as well as the brokers", command.ExitUsage)
+		return command.Hinted(errors.New("the address of the server's schemas is not known"),
+			"give --http or "+command.HTTPEnv+" as well as the brokers", command.ExitUsage)
 	}
 	c.Base = cmp.Or(c.Base, command.DefaultHTTP)
 	c.User, c.TLS, c.Limit, c.KeepAlive = cmp.Or(a.User, a.Getenv(command.UserEnv, "")), a.TLS, a.Timeout, true
@@ -62,7 +64,8 @@ func Encoders(ctx context.Context, a *command.Invocation, e *EncodingFlags, topi
 	if topic, err = inContext(ctx, a, topic); err != nil {
 		return nil, nil, err
 	}
-	if key, err = e.registry.encoder(ctx, e.keySchema, topic+"-key", ""); err == nil {
+	key, err = e.registry.encoder(ctx, e.keySchema, topic+"-key", "")
+	if err == nil {
 		value, err = e.registry.encoder(ctx, e.valueSchema, topic+"-value", e.message)
 	}
 	return key, value, err
@@ -154,13 +157,15 @@ func (c *Registry) recordSchema(ctx context.Context, ref schema.Ref, usual strin
 	case err != nil && !isNotFound(err):
 		return v, err
 	case err == nil && !inDefault.sameSchema(&v):
-		return v, command.Hinted(fmt.Errorf("id %d names different schemas in the default context and in the context of %s", ref.ID, usual), "", command.ExitNotFound)
+		return v, command.Hinted(fmt.Errorf("id %d names different schemas in the default context and in the context of %s", ref.ID, usual),
+			"", command.ExitNotFound)
 	}
 	return v, nil
 }
 
 func (v *schemaVersion) sameSchema(other *schemaVersion) bool {
-	return cmp.Or(v.Format, schema.Avro) == cmp.Or(other.Format, schema.Avro) && v.Text == other.Text && slices.Equal(v.References, other.References)
+	return cmp.Or(v.Format, schema.Avro) == cmp.Or(other.Format, schema.Avro) &&
+		v.Text == other.Text && slices.Equal(v.References, other.References)
 }
 
 // Encode returns the framed form of a JSON text. Null stays null.

@@ -33,7 +33,12 @@ func (s *schemaFile) flags(cmd *cobra.Command) {
 
 // schemaFormats maps the values of --type, and the extensions of files, to formats.
 var schemaFormats = map[string]schema.Format{
-	"avro": schema.Avro, ".avsc": schema.Avro, "protobuf": schema.Protobuf, ".proto": schema.Protobuf, "json": schema.JSON, ".json": schema.JSON,
+	"avro":     schema.Avro,
+	".avsc":    schema.Avro,
+	"protobuf": schema.Protobuf,
+	".proto":   schema.Protobuf,
+	"json":     schema.JSON,
+	".json":    schema.JSON,
 }
 
 // readSchema returns the request for the schema in a file, or on stdin for "-".
@@ -41,12 +46,14 @@ func (a *app) readSchema(cmd *cobra.Command, s *schemaFile, name string) (v sche
 	if s.format == "" {
 		s.format = filepath.Ext(name)
 	}
-	if v.Format = schemaFormats[strings.ToLower(s.format)]; v.Format == "" {
+	v.Format = schemaFormats[strings.ToLower(s.format)]
+	if v.Format == "" {
 		return v, command.Usage(fmt.Errorf("the type of %s is not known: give --type avro, protobuf or json", name), cmd.CommandPath())
 	}
 	for _, text := range s.references {
 		ref := schemaReference{Version: -1}
-		if ref.Name, ref.Subject, _ = strings.Cut(text, "="); ref.Name == "" || ref.Subject == "" {
+		ref.Name, ref.Subject, _ = strings.Cut(text, "=")
+		if ref.Name == "" || ref.Subject == "" {
 			return v, command.Usage(fmt.Errorf("--reference %q is not NAME=SUBJECT or NAME=SUBJECT@VERSION", text), cmd.CommandPath())
 		}
 		if at := strings.LastIndexByte(ref.Subject, '@'); at > 0 {
@@ -112,7 +119,8 @@ func (a *app) schemaCheck() *cobra.Command {
 				Compatible bool     `json:"is_compatible" yaml:"is_compatible"`
 				Messages   []string `json:"messages" yaml:"messages"`
 			}
-			path := command.WithQuery("/compatibility"+subjectPath(args[0])+"/versions?verbose=true", "normalize", strconv.FormatBool(file.normalize))
+			path := command.WithQuery("/compatibility"+subjectPath(args[0])+"/versions?verbose=true",
+				"normalize", strconv.FormatBool(file.normalize))
 			if err := c.call(cmd.Context(), http.MethodPost, path, v, &result); err != nil {
 				return fmt.Errorf("%s: %w", args[1], err)
 			}

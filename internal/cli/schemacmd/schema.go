@@ -164,7 +164,8 @@ func (a *app) schemaDelete() *cobra.Command {
 				}
 				path, what = versionPath(args[0], args[1]), "version "+args[1]+" of "+args[0]
 			}
-			if err := c.call(cmd.Context(), http.MethodDelete, command.WithQuery(path, "permanent", strconv.FormatBool(permanent)), nil, nil); err != nil {
+			if err := c.call(cmd.Context(), http.MethodDelete,
+				command.WithQuery(path, "permanent", strconv.FormatBool(permanent)), nil, nil); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(a.Out, "%s deleted%s\n", what, command.TextIf(" permanently", permanent))
@@ -185,7 +186,9 @@ func (a *app) schemaConfig() *cobra.Command {
 	var c Registry
 	var s schemaSettings
 	cmd := &cobra.Command{
-		Use: "config [SUBJECT]", Short: "Show or change the settings of a subject, or the global ones", Args: cobra.MatchAll(command.Args(0, 1), noEmptySubject),
+		Use:     "config [SUBJECT]",
+		Short:   "Show or change the settings of a subject, or the global ones",
+		Args:    cobra.MatchAll(command.Args(0, 1), noEmptySubject),
 		Example: "  polylog schema config orders-value --compatibility FULL_TRANSITIVE\n  polylog schema config --mode READONLY",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			subject, settings := append(args, "")[0], map[string]any{}
@@ -213,7 +216,8 @@ func (a *app) schemaConfig() *cobra.Command {
 	f.StringVar(&s.alias, "alias", "", "the subject that this one stands for; empty for none")
 	f.BoolVar(&s.normalize, "normalize", false, "ignore the order of keys, imports and options when comparing texts")
 	f.BoolVar(&s.reset, "reset", false, "first remove all settings, so that they are inherited")
-	command.CompleteWords(cmd, "compatibility", "NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE")
+	command.CompleteWords(cmd, "compatibility", "NONE", "BACKWARD", "BACKWARD_TRANSITIVE",
+		"FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE")
 	return a.FormatFlag(a.registryFlags(cmd, &c))
 }
 
@@ -236,7 +240,12 @@ func (s *schemaSettings) apply(cmd *cobra.Command, c *Registry, subject string) 
 	for _, f := range []struct {
 		flag, field string
 		value       any
-	}{{"compatibility", "compatibility", s.level}, {"policy", "compatibilityPolicy", s.policy}, {"alias", "alias", s.alias}, {"normalize", "normalize", s.normalize}} {
+	}{
+		{"compatibility", "compatibility", s.level},
+		{"policy", "compatibilityPolicy", s.policy},
+		{"alias", "alias", s.alias},
+		{"normalize", "normalize", s.normalize},
+	} {
 		if cmd.Flags().Changed(f.flag) {
 			update[f.field] = f.value
 		}

@@ -126,7 +126,9 @@ func (a *app) profileList() *cobra.Command {
 			for _, name := range slices.Sorted(maps.Keys(file.Profiles)) {
 				p := file.Profiles[name]
 				user, _, _ := strings.Cut(p["user"], ":")
-				lines = append(lines, profileLine{name, name == file.Current, p["brokers"], p["http"], user, p["tls"] == "true" || p["tls-ca"]+p["tls-cert"] != ""})
+				lines = append(lines, profileLine{
+					name, name == file.Current, p["brokers"], p["http"], user, p["tls"] == "true" || p["tls-ca"]+p["tls-cert"] != "",
+				})
 			}
 			return a.Show(lines, func(w io.Writer, _ bool) error {
 				t := command.NewTable(w, "NAME", "CURRENT", "BROKERS", "HTTP", "USER", "TLS")
@@ -170,7 +172,8 @@ func (a *app) profileDelete() *cobra.Command {
 		RunE: func(_ *cobra.Command, names []string) error {
 			return a.changeProfiles(func(file *command.ProfileFile) (string, error) {
 				_, err := file.Find(names[0])
-				if delete(file.Profiles, names[0]); file.Current == names[0] {
+				delete(file.Profiles, names[0])
+				if file.Current == names[0] {
 					file.Current = ""
 				}
 				return "profile " + names[0] + " deleted", err

@@ -68,7 +68,11 @@ func (r *testRun) declared(definitions []syntax.ColumnDef) ([]plan.Column, error
 func describe(columns []plan.Column) string {
 	var all []string
 	for _, c := range columns {
-		role := map[plan.Part]string{plan.PartKey: " KEY", plan.PartHeaders: " HEADERS", plan.PartHeader: " HEADER(" + syntax.QuoteString(c.Header) + ")"}
+		role := map[plan.Part]string{
+			plan.PartKey:     " KEY",
+			plan.PartHeaders: " HEADERS",
+			plan.PartHeader:  " HEADER(" + syntax.QuoteString(c.Header) + ")",
+		}
 		all = append(all, syntax.FormatName(c.Name)+" "+c.Type.String()+role[c.Part])
 	}
 	return strings.Join(all, ", ")

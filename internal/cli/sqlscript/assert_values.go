@@ -32,7 +32,8 @@ func columnsOf(r *plan.Relation) []types.Field {
 	layout := r.Layout()
 	columns := slices.Concat(layout.KeyColumns, layout.ValueColumns, []types.Field{{Name: "ROWTIME", Type: types.BigIntType}})
 	if r.KeyFormat.Window != "" {
-		columns = append(columns, types.Field{Name: "WINDOWSTART", Type: types.BigIntType}, types.Field{Name: "WINDOWEND", Type: types.BigIntType})
+		columns = append(columns, types.Field{Name: "WINDOWSTART", Type: types.BigIntType},
+			types.Field{Name: "WINDOWEND", Type: types.BigIntType})
 	}
 	return columns
 }
@@ -70,7 +71,8 @@ func (r *testRun) decode(relation *plan.Relation, rec record.Record) (*row, erro
 		return err
 	}
 	key, start, end, err := layout.KeyFormat.CutWindow(rec.Key)
-	if err = errors.Join(err, decode(layout.KeyFormat, layout.KeyColumns, key), decode(layout.ValueFormat, layout.ValueColumns, rec.Value)); err != nil {
+	err = errors.Join(err, decode(layout.KeyFormat, layout.KeyColumns, key), decode(layout.ValueFormat, layout.ValueColumns, rec.Value))
+	if err != nil {
 		return nil, fmt.Errorf("the record cannot be read as a row of %s: %w", syntax.FormatName(relation.Name), err)
 	}
 	w.values = append(w.values, types.Value{Int: rec.Timestamp}, types.Value{Int: start}, types.Value{Int: end})[:len(w.columns)]
@@ -81,7 +83,8 @@ func (r *testRun) relation(name syntax.Name) (*plan.Relation, error) {
 	if relation := r.sandbox.Relation(name.Text); relation != nil {
 		return relation, nil
 	}
-	return nil, syntax.Errorf(name, "there is no stream or table %s%s", syntax.FormatName(name.Text), syntax.DidYouMean(name.Text, r.sandbox.RelationNames()))
+	return nil, syntax.Errorf(name, "there is no stream or table %s%s",
+		syntax.FormatName(name.Text), syntax.DidYouMean(name.Text, r.sandbox.RelationNames()))
 }
 
 // assertValues compares the oldest unchecked record of a stream or table with the listed columns.
@@ -99,7 +102,8 @@ func (r *testRun) assertValues(st *syntax.AssertValues) error {
 		return fmt.Errorf("%s has no further record", name)
 	}
 	got, err := r.decode(relation, reader.records[0])
-	if reader.records = reader.records[1:]; err != nil {
+	reader.records = reader.records[1:]
+	if err != nil {
 		return err
 	}
 	switch {
@@ -153,7 +157,8 @@ func (r *testRun) expected(st *syntax.AssertValues, relation *plan.Relation) (wa
 		i := slices.Index(known, name.Text)
 		switch text := syntax.FormatName(name.Text); {
 		case i < 0:
-			return nil, nil, syntax.Errorf(name, "%s has no column %s to check%s", syntax.FormatName(relation.Name), text, syntax.DidYouMean(name.Text, known))
+			return nil, nil, syntax.Errorf(name, "%s has no column %s to check%s",
+				syntax.FormatName(relation.Name), text, syntax.DidYouMean(name.Text, known))
 		case slices.Contains(listed, i):
 			return nil, nil, syntax.Errorf(name, "the column %s is listed twice: remove one", text)
 		}

@@ -35,7 +35,8 @@ func (s *Script) Tests() ([]*Test, error) {
 			continue
 		}
 		name, value, _ := strings.Cut(directive, ":")
-		switch name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value); name {
+		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+		switch name {
 		case "test":
 			if value == "" {
 				return nil, s.Locate(piece, errors.New("the test has no name: write --@test: NAME"))

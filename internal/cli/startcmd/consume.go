@@ -136,7 +136,8 @@ func (a *app) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 		if _, err := out.Write(buf); err != nil {
 			return err
 		}
-		if count++; count == o.num {
+		count++
+		if count == o.num {
 			return errEnough
 		}
 		return nil

@@ -24,7 +24,8 @@ func TestVariables(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if got := variables(map[string]string{"aws": "localhost:4566"}, ""); len(got) == 0 || got[0] != (variable{"AWS_ENDPOINT_URL_SQS", "http://localhost:4566"}) {
+	if got := variables(map[string]string{"aws": "localhost:4566"}, ""); len(got) == 0 ||
+		got[0] != (variable{"AWS_ENDPOINT_URL_SQS", "http://localhost:4566"}) {
 		t.Errorf("%v", got)
 	}
 }

@@ -65,7 +65,8 @@ func (a *app) produceCommand() *cobra.Command {
 	f.StringVarP(&o.format, "format", "f", "", `input format: json, or a format such as "%k\t%v\n"`)
 	f.StringVar(&o.key, "key", "", "the key of every record that has none")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "a header of every record, name=value; can be given several times")
-	f.Int32VarP(&o.partition, "partition", "p", recordfmt.Unset, "the partition; -1: by key, and without a key the next partition for each batch")
+	f.Int32VarP(&o.partition, "partition", "p", recordfmt.Unset,
+		"the partition; -1: by key, and without a key the next partition for each batch")
 	f.StringVarP(&o.compress, "compress", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&o.acks, "acks", "all", "all, 1 or 0")
 	f.BoolVar(&o.whole, "whole", false, "each file is one record")

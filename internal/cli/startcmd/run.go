@@ -21,7 +21,9 @@ import (
 func (a *app) runCommand() *cobra.Command {
 	var showLog bool
 	cmd := &cobra.Command{
-		Use: "run [flags] -- COMMAND [ARGUMENT...]", Short: "Run a command, such as your tests, with a temporary server", Args: command.Args(1, -1),
+		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
+		Short: "Run a command, such as your tests, with a temporary server",
+		Args:  command.Args(1, -1),
 		Long: "Start an empty server in memory and on free ports, run the command with the variables of 'polylog env',\n" +
 			"and return its exit code. Signals are passed on. Processes that the command leaves behind are ended.\n\n" +
 			"Only the flags below configure the server; environment variables and configuration files do not.",
@@ -92,13 +94,19 @@ func (a *app) runWithServer(ctx context.Context, opts server.Options, args []str
 		return 0, err
 	}
 	child := supervisor.Command{
-		Args: args, Environ: a.commandEnviron(variables(ops.Addresses(s.Listening()), "")), In: a.In, Out: command.Unescaped(a.Out), Err: command.Unescaped(a.Err),
+		Args:    args,
+		Environ: a.commandEnviron(variables(ops.Addresses(s.Listening()), "")),
+		In:      a.In,
+		Out:     command.Unescaped(a.Out),
+		Err:     command.Unescaped(a.Err),
 	}
 	return runUntilFailure(context.WithoutCancel(ctx), child, signals, s.Wait)
 }
 
 // runUntilFailure runs the command, and ends it if wait, which is Server.Wait, returns an error.
-func runUntilFailure(ctx context.Context, child supervisor.Command, signals supervisor.Signals, wait func(context.Context) error) (int, error) {
+func runUntilFailure(
+	ctx context.Context, child supervisor.Command, signals supervisor.Signals, wait func(context.Context) error,
+) (int, error) {
 	running, end := context.WithCancel(ctx)
 	failure := make(chan error, 1)
 	go func() {

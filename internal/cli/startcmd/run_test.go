@@ -57,7 +57,8 @@ func TestRunKeepsTheEndOfALongLog(t *testing.T) {
 		fmt.Fprintf(&tail, "line %d of the log\n", n)
 	}
 	got := tail.String()
-	if len(got) < logTailBytes || len(got) > 2*logTailBytes || !strings.HasPrefix(got, "line ") || !strings.HasSuffix(got, "line 99999 of the log\n") {
+	if len(got) < logTailBytes || len(got) > 2*logTailBytes ||
+		!strings.HasPrefix(got, "line ") || !strings.HasSuffix(got, "line 99999 of the log\n") {
 		t.Errorf("kept %d bytes, starting with %.30q", len(got), got)
 	}
 }

@@ -67,13 +67,15 @@ func (a *app) serve(ctx context.Context, loaded *config.Loaded) error {
 		log.Info("this node is retired; its data folder may be deleted")
 	} else if err != nil {
 		err = fmt.Errorf("the server has failed: %w", err)
-		if s.Stop(); s.StopError() != nil {
+		s.Stop()
+		if s.StopError() != nil {
 			return errors.Join(err, s.StopError())
 		}
 		return a.rebuildOrRefuse(ctx, opts, err)
 	}
 	tellSystemd(log, daemon.SdNotifyStopping)
-	if s.Stop(); s.StopError() != nil {
+	s.Stop()
+	if s.StopError() != nil {
 		return s.StopError()
 	}
 	log.Info("stopped")
@@ -141,7 +143,8 @@ func (a *app) prepare(s *server.Server, definitions string) error {
 
 // badDefinitions adds a hint to an error about the file of --definitions.
 func badDefinitions(err error) error {
-	return command.Hinted(fmt.Errorf("reading definitions: %w", err), "--definitions names a definitions file in RabbitMQ's format", command.ExitUsage)
+	return command.Hinted(fmt.Errorf("reading definitions: %w", err),
+		"--definitions names a definitions file in RabbitMQ's format", command.ExitUsage)
 }
 
 // ExplainRefusal adds a hint to an error that prevents the server from starting.

@@ -29,7 +29,8 @@ func TestWelcome(t *testing.T) {
 		if err := a.welcome(s, &c); err != nil {
 			t.Fatal(err)
 		}
-		if want := "\n  " + cmp.Or(name, "polylog") + " topic list -b " + s.Address("kafka", false) + "\n"; !strings.Contains(out.String(), want) {
+		want := "\n  " + cmp.Or(name, "polylog") + " topic list -b " + s.Address("kafka", false) + "\n"
+		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in %s", want, out.String())
 		}
 	}

@@ -172,7 +172,13 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	}
 	for _, m := range g.Missed {
 		if i := slices.IndexFunc(reads, func(r *read) bool { return r.topic == m.Topic }); i >= 0 {
-			reads[i].missed[m.Partition] = lag.Partition{Tracked: true, Counted: m.Count, CountedTo: m.CountedTo, Backlog: m.Backlog, DeletedBacklog: m.DeletedBacklog}
+			reads[i].missed[m.Partition] = lag.Partition{
+				Tracked:        true,
+				Counted:        m.Count,
+				CountedTo:      m.CountedTo,
+				Backlog:        m.Backlog,
+				DeletedBacklog: m.DeletedBacklog,
+			}
 		}
 	}
 	return d, d.measure(ctx, c, reads)
@@ -286,20 +292,24 @@ func age(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, li
 }
 
 // lines computes the lag of the partitions that the group reads.
-func (r *read) lines(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, start, end map[int32]int64) (lines []lagLine, _ error) {
+func (r *read) lines(
+	ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, start, end map[int32]int64,
+) (lines []lagLine, _ error) {
 	var all []lag.Partition
 	var belowStart []int32
 	for _, p := range topic.Partitions {
 		n := p.Number
 		facts := r.missed[n]
-		facts.Number, facts.Topic, facts.Committed, facts.Assigned, facts.Start, facts.End = n, r.facts, lag.NoCommit, r.owner[n] != nil, start[n], end[n]
+		facts.Number, facts.Topic, facts.Committed, facts.Assigned, facts.Start, facts.End =
+			n, r.facts, lag.NoCommit, r.owner[n] != nil, start[n], end[n]
 		if committed, ok := r.committed[n]; ok {
 			facts.Committed = committed
 		}
 		if !facts.Read() {
 			continue
 		}
-		if all = append(all, facts); facts.Progress().BelowStart {
+		all = append(all, facts)
+		if facts.Progress().BelowStart {
 			belowStart = append(belowStart, n)
 		}
 	}
@@ -315,7 +325,15 @@ func (r *read) lines(ctx context.Context, c *kafkaclient.Client, topic kafkaclie
 
 func (r *read) line(facts lag.Partition) lagLine {
 	partition, at := facts.Number, facts.Progress()
-	l := lagLine{Topic: r.topic, Partition: partition, Committed: facts.Committed, End: facts.End, Lag: at.Lag, Missed: at.Missed, deletedBacklog: at.DeletedBacklog}
+	l := lagLine{
+		Topic:          r.topic,
+		Partition:      partition,
+		Committed:      facts.Committed,
+		End:            facts.End,
+		Lag:            at.Lag,
+		Missed:         at.Missed,
+		deletedBacklog: at.DeletedBacklog,
+	}
 	if told := r.lag[partition]; told != nil {
 		l.Lag, l.Missed = *told, 0
 	}
@@ -347,7 +365,8 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 		fmt.Fprintf(w, "pending for  %s\n", command.Age(&d.PendingSeconds))
 	}
 	if r := d.Rebalance; r != nil {
-		fmt.Fprintf(w, "rebalanced   %s ago: %s\n", command.Age(new(max(0, time.Since(r.At).Seconds()))), strings.Trim(strconv.Quote(r.Cause), `"`))
+		fmt.Fprintf(w, "rebalanced   %s ago: %s\n",
+			command.Age(new(max(0, time.Since(r.At).Seconds()))), strings.Trim(strconv.Quote(r.Cause), `"`))
 	}
 	if d.SettingsHidden {
 		fmt.Fprintln(w, "settings     hidden: you lack the right describe-configs on this group")

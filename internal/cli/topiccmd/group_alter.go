@@ -27,7 +27,11 @@ func (a *app) groupAlter() *cobra.Command {
 			return a.WithKafka(cmd.Context(), func(c *kafkaclient.Client) error {
 				err := c.AlterGroup(cmd.Context(), args[0], set, reset)
 				if errors.Is(err, kafkaclient.InvalidConfig.Err()) {
-					return command.Hinted(command.ErrorAbout("group", args[0], err), "'polylog group alter --help' has examples; 'polylog group describe NAME' shows the settings that were changed", command.ExitRefused)
+					return command.Hinted(
+						command.ErrorAbout("group", args[0], err),
+						"'polylog group alter --help' has examples; 'polylog group describe NAME' shows the settings that were changed",
+						command.ExitRefused,
+					)
 				} else if err != nil {
 					return command.ErrorAbout("group", args[0], err)
 				}

@@ -37,7 +37,8 @@ func (a *app) groupCreate() *cobra.Command {
 				return command.Usage(fmt.Errorf("--to %q must be one of start, end, N, +N, -N, @TIME", to), cmd.CommandPath())
 			}
 			return a.WithKafka(cmd.Context(), func(c *kafkaclient.Client) error {
-				return a.ReportOn(command.ErrorAbout("group", args[0], createGroup(cmd.Context(), c, args[0], topic, at)), "group %s created\n", args[0])
+				return a.ReportOn(command.ErrorAbout("group", args[0], createGroup(cmd.Context(), c, args[0], topic, at)),
+					"group %s created\n", args[0])
 			})
 		},
 	}

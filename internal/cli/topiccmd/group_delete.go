@@ -66,7 +66,8 @@ func unused(ctx context.Context, c *kafkaclient.Client, name string, topics []st
 			}
 		}
 		if !slices.ContainsFunc(commits, func(x kafkaclient.Commit) bool { return x.Topic == topic.Name }) {
-			return command.Hinted(fmt.Errorf("no offsets for the topic %s", t), "'polylog group describe' lists the group's topics", command.ExitNotFound)
+			return command.Hinted(fmt.Errorf("no offsets for the topic %s", t),
+				"'polylog group describe' lists the group's topics", command.ExitNotFound)
 		}
 	}
 	if len(topics) == 0 && len(g.Members) > 0 {

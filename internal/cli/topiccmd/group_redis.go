@@ -27,7 +27,8 @@ const streamFlagHelp = "the stream of a Redis group"
 
 // redisFlags adds the flags for Redis groups to a command that has the Kafka client's flags.
 func (a *app) redisFlags(cmd *cobra.Command, r *redisGroups) *cobra.Command {
-	cmd.Flags().StringVar(&r.api.Base, "http", a.Getenv(command.HTTPEnv, command.DefaultHTTP), "HTTP address of the server, for Redis groups; also "+command.HTTPEnv)
+	cmd.Flags().StringVar(&r.api.Base, "http", a.Getenv(command.HTTPEnv, command.DefaultHTTP),
+		"HTTP address of the server, for Redis groups; also "+command.HTTPEnv)
 	cmd.Flags().StringVar(&r.stream, "stream", "", streamFlagHelp)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -78,7 +79,8 @@ func (r *redisGroups) find(ctx context.Context, name string, notFound error) (*g
 	case 1:
 		return redisDetail(&all[0]), nil
 	}
-	return nil, command.Hinted(fmt.Errorf("%d streams have a group of this name", len(all)), "choose one with --stream; 'polylog group list' shows them", command.ExitUsage)
+	return nil, command.Hinted(fmt.Errorf("%d streams have a group of this name", len(all)),
+		"choose one with --stream; 'polylog group list' shows them", command.ExitUsage)
 }
 
 func (r *redisGroups) describe(ctx context.Context, name string) (*groupDetail, error) {
@@ -91,9 +93,14 @@ func (r *redisGroups) describe(ctx context.Context, name string) (*groupDetail, 
 
 func redisDetail(g *apitypes.Group) *groupDetail {
 	d := &groupDetail{
-		groupLine: groupLine{Name: g.Name, State: g.State, Type: g.Kind, Stream: g.Stream},
-		Lag:       g.Lag, LagSeconds: &g.LagSeconds, Missed: g.Missed, Pending: g.Pending, PendingSeconds: g.PendingSeconds, Members: []memberLine{},
-		LagCompacted: g.LagCompacted,
+		groupLine:      groupLine{Name: g.Name, State: g.State, Type: g.Kind, Stream: g.Stream},
+		Lag:            g.Lag,
+		LagSeconds:     &g.LagSeconds,
+		Missed:         g.Missed,
+		Pending:        g.Pending,
+		PendingSeconds: g.PendingSeconds,
+		Members:        []memberLine{},
+		LagCompacted:   g.LagCompacted,
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, memberLine{ID: m.ID, Client: m.Client, Pending: m.Pending, LastSeen: m.LastSeen})
@@ -221,7 +228,9 @@ func (a *app) groupClaim() *cobra.Command {
 func (a *app) groupDeleteConsumer() *cobra.Command {
 	var r redisGroups
 	return a.redisOnlyFlags(&cobra.Command{
-		Use: "delete-consumer NAME CONSUMER --stream STREAM", Short: "Delete a Redis consumer that has no pending entries", Args: command.Args(2, 2),
+		Use:   "delete-consumer NAME CONSUMER --stream STREAM",
+		Short: "Delete a Redis consumer that has no pending entries",
+		Args:  command.Args(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := r.api.Ask(cmd.Context(), "DELETE", command.WithQuery(r.path(args[0], "consumers"), "consumer", args[1]), nil, nil)
 			return a.ReportOn(err, "consumer %s deleted\n", args[1])

@@ -83,7 +83,8 @@ func (a *app) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 		return err
 	}
 	if len(commits) == 0 && len(o.topics) == 0 {
-		return command.Hinted(kafkaclient.GroupIDNotFound.Err(), "to prepare a group that has read nothing yet, name topics with --topic", command.ExitNotFound)
+		return command.Hinted(kafkaclient.GroupIDNotFound.Err(),
+			"to prepare a group that has read nothing yet, name topics with --topic", command.ExitNotFound)
 	}
 	// The client checks for members itself, so that a dry run fails too.
 	if len(g.Members) > 0 {

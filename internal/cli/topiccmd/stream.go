@@ -16,7 +16,8 @@ import (
 
 func (a *app) streamCommand() *cobra.Command {
 	return command.Noun("stream", "Manage Kinesis streams and Redis streams",
-		a.streamCreate(), a.streamList(), a.streamDescribe(), a.streamEntries(), a.streamAlter(), a.streamSplit(), a.streamMerge(), a.streamTrim(),
+		a.streamCreate(), a.streamList(), a.streamDescribe(), a.streamEntries(),
+		a.streamAlter(), a.streamSplit(), a.streamMerge(), a.streamTrim(),
 		a.streamConsumer("register", "Register a Kinesis consumer for enhanced fan-out", "PUT"),
 		a.streamConsumer("deregister", "Deregister a Kinesis consumer", "DELETE"), a.streamDelete())
 }
@@ -62,7 +63,8 @@ func (a *app) streamList() *cobra.Command {
 				for i := range all {
 					s := &all[i]
 					shards := command.TextIf(strconv.Itoa(s.OpenShards), s.OpenShards > 0)
-					t.Row(remarks.Cells(s.Mirrored, s.Name, s.Type, command.OrUnknown(s.Entries, s.Unknown), command.OrUnknown(s.Bytes, s.Unknown), shards, streamRetention(s))...)
+					t.Row(remarks.Cells(s.Mirrored, s.Name, s.Type, command.OrUnknown(s.Entries, s.Unknown),
+						command.OrUnknown(s.Bytes, s.Unknown), shards, streamRetention(s))...)
 				}
 				return t.Flush()
 			})
@@ -140,7 +142,9 @@ func writeStreamShards(w io.Writer, shards []apitypes.StreamShard, wide bool) er
 		if s.Open {
 			state = "open"
 		}
-		cells := []any{s.ID, state, s.Records, command.TextIf(fmt.Sprint(s.Partition), s.Partition >= 0), strings.Join(s.Parents, ","), s.FirstKey, s.LastKey}
+		cells := []any{
+			s.ID, state, s.Records, command.TextIf(fmt.Sprint(s.Partition), s.Partition >= 0), strings.Join(s.Parents, ","), s.FirstKey, s.LastKey,
+		}
 		t.Row(cells[:len(columns)]...)
 	}
 	return t.Flush()

@@ -193,7 +193,8 @@ func (a *app) topicDescribe() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&base, "http", a.Getenv(command.HTTPEnv, command.DefaultHTTP), "HTTP address of the server, for the counters of removals and a Redis TTL; also "+command.HTTPEnv)
+	cmd.Flags().StringVar(&base, "http", a.Getenv(command.HTTPEnv, command.DefaultHTTP),
+		"HTTP address of the server, for the counters of removals and a Redis TTL; also "+command.HTTPEnv)
 	cmd.ValidArgsFunction = a.CompleteTopics
 	return a.FormatFlag(a.KafkaFlags(cmd))
 }
@@ -223,7 +224,13 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	if err != nil {
 		return nil, err
 	}
-	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), Mirrored: topic.Mirrored, SettingsHidden: hidden, Warnings: settingWarnings(&topic, settings)}
+	d := &topicDetail{
+		Name:           topic.Name,
+		ID:             uuid.UUID(topic.ID).String(),
+		Mirrored:       topic.Mirrored,
+		SettingsHidden: hidden,
+		Warnings:       settingWarnings(&topic, settings),
+	}
 	for _, s := range settings {
 		d.Settings = append(d.Settings, settingLine(s))
 	}
@@ -242,7 +249,8 @@ func (d *topicDetail) write(w io.Writer, wide bool) error {
 		fmt.Fprintf(w, "expiry      %s\n", d.Expiry)
 	}
 	if b := d.AsQueue; b != nil {
-		fmt.Fprintf(w, "as a queue  ready %d, in flight %d, delayed %d, oldest %s, consumers %d\n", b.Ready, b.Unacked, b.Scheduled, b.Oldest(), b.Consumers)
+		fmt.Fprintf(w, "as a queue  ready %d, in flight %d, delayed %d, oldest %s, consumers %d\n",
+			b.Ready, b.Unacked, b.Scheduled, b.Oldest(), b.Consumers)
 	}
 	fmt.Fprintln(w)
 	columns := []string{"PARTITION", "LEADER", "START", "END", "OFFSETS"}
@@ -251,7 +259,13 @@ func (d *topicDetail) write(w io.Writer, wide bool) error {
 	}
 	t := command.NewTable(w, columns...)
 	for _, p := range d.Partitions {
-		cells := []any{p.Partition, command.TextIf(fmt.Sprint(p.Leader), !p.Unknown), command.OrUnknown(p.Start, p.Unknown), command.OrUnknown(p.End, p.Unknown), command.OrUnknown(p.End-p.Start, p.Unknown)}
+		cells := []any{
+			p.Partition,
+			command.TextIf(fmt.Sprint(p.Leader), !p.Unknown),
+			command.OrUnknown(p.Start, p.Unknown),
+			command.OrUnknown(p.End, p.Unknown),
+			command.OrUnknown(p.End-p.Start, p.Unknown),
+		}
 		if wide {
 			cells = append(cells, p.Epoch, command.JoinNumbers(p.Replicas), command.JoinNumbers(p.InSync))
 		}
@@ -301,7 +315,8 @@ func (a *app) topicDelete() *cobra.Command {
 			})
 		},
 	}
-	d.AddFlags(cmd).Flags().StringVar(&api.Base, "http", a.Getenv(command.HTTPEnv, ""), "HTTP address of the server, for --dry-run; also "+command.HTTPEnv+". Needed unless --brokers is the default")
+	d.AddFlags(cmd).Flags().StringVar(&api.Base, "http", a.Getenv(command.HTTPEnv, ""),
+		"HTTP address of the server, for --dry-run; also "+command.HTTPEnv+". Needed unless --brokers is the default")
 	cmd.ValidArgsFunction = a.CompleteTopics
 	return a.KafkaFlags(cmd)
 }
@@ -326,7 +341,8 @@ func (a *app) deleteTopic(ctx context.Context, c *kafkaclient.Client, name strin
 	for _, p := range d.Partitions {
 		offsets += p.End - p.Start
 	}
-	headline := fmt.Sprintf("topic %s would be deleted, with %s in %s", name, command.Plural(int(offsets), "offset"), command.Plural(len(d.Partitions), "partition"))
+	headline := fmt.Sprintf("topic %s would be deleted, with %s in %s",
+		name, command.Plural(int(offsets), "offset"), command.Plural(len(d.Partitions), "partition"))
 	return a.explainTopic(ctx, how, api, name, headline)
 }
 
@@ -336,7 +352,8 @@ func (a *app) explainTopic(ctx context.Context, d *command.Deletion, c *command.
 	err := errors.New("give --http as well as the brokers")
 	if c.Base != "" || slices.Equal(a.Brokers, []string{command.DefaultBrokers}) {
 		c.Base, c.User, c.TLS, c.Limit = cmp.Or(c.Base, command.DefaultHTTP), cmp.Or(a.User, a.Getenv(command.UserEnv, "")), a.TLS, a.Timeout
-		if err = d.Explain(ctx, a.Out, c, apitypes.TypeTopic, name, headline); err == nil {
+		err = d.Explain(ctx, a.Out, c, apitypes.TypeTopic, name, headline)
+		if err == nil {
 			return nil
 		}
 	}

@@ -60,7 +60,15 @@ func (a *app) topicAlter() *cobra.Command {
 	return a.KafkaFlags(cmd)
 }
 
-func alterTopic(ctx context.Context, c *kafkaclient.Client, name string, set []kafkaclient.Setting, reset []string, partitions int32, dryRun bool) error {
+func alterTopic(
+	ctx context.Context,
+	c *kafkaclient.Client,
+	name string,
+	set []kafkaclient.Setting,
+	reset []string,
+	partitions int32,
+	dryRun bool,
+) error {
 	if len(set)+len(reset) > 0 {
 		if err := c.AlterTopic(ctx, name, set, reset, dryRun); err != nil {
 			return err
@@ -92,7 +100,9 @@ func (a *app) warnOfSettings(ctx context.Context, c *kafkaclient.Client, name st
 // settingWarnings explains those of a topic's described settings that have no effect.
 func settingWarnings(t *kafkaclient.Topic, settings []kafkaclient.Setting) []string {
 	var own, defaults []topic.Config
-	for _, s := range slices.SortedFunc(slices.Values(settings), func(a, b kafkaclient.Setting) int { return strings.Compare(a.Name, b.Name) }) {
+	for _, s := range slices.SortedFunc(slices.Values(settings), func(a, b kafkaclient.Setting) int {
+		return strings.Compare(a.Name, b.Name)
+	}) {
 		if c := (topic.Config{Name: s.Name, Value: s.Value}); s.Default {
 			defaults = append(defaults, c)
 		} else {
@@ -105,7 +115,9 @@ func settingWarnings(t *kafkaclient.Topic, settings []kafkaclient.Setting) []str
 	if !isPolylog || len(t.Partitions) == 0 {
 		return warnings
 	}
-	return append(warnings, ignored.Check(ignored.TopicSetting, ignored.InConfig(own, defaults), ignored.Facts{Replicas: len(t.Partitions[0].Replicas)})...)
+	return append(warnings, ignored.Check(ignored.TopicSetting, ignored.InConfig(own, defaults), ignored.Facts{
+		Replicas: len(t.Partitions[0].Replicas),
+	})...)
 }
 
 func (a *app) topicTrim() *cobra.Command {

@@ -211,7 +211,8 @@ func (b *Backup) stepUploads(ctx context.Context) bool {
 	if !b.enabled() || b.o.Inspecting {
 		return worked
 	}
-	if b.watchDelay(); b.o.Broker.Gateway() { // it leads nothing, and need not have the bucket's credentials
+	b.watchDelay()
+	if b.o.Broker.Gateway() { // it leads nothing, and need not have the bucket's credentials
 		return worked
 	}
 	b.addStreams()

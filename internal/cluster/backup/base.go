@@ -106,7 +106,8 @@ func (b *Backup) opened(s *stream, c *baseCopy, r *replica.BaseReader, err error
 		b.failBase(s, err)
 	default:
 		c.reader, c.base.Index, c.base.Term, c.base.Time = r, r.Index, r.Term, r.Time
-		if s.logBefore = s.at.LogBytes; s.at.LogEnd == 0 {
+		s.logBefore = s.at.LogBytes
+		if s.at.LogEnd == 0 {
 			s.at.LogEnd = r.Index
 			s.uploaded.Store(uint64(r.Index))
 		}
@@ -146,7 +147,8 @@ func (s *stream) advanceCopy() {
 	if c == nil {
 		return
 	}
-	if c.puts = slices.DeleteFunc(c.puts, func(p *put) bool { return p.stored }); c.read && len(c.puts) == 0 {
+	c.puts = slices.DeleteFunc(c.puts, func(p *put) bool { return p.stored })
+	if c.read && len(c.puts) == 0 {
 		s.next, s.least, s.copy, s.baseErr, s.basePause = c.base, 0, nil, nil, 0
 	}
 }

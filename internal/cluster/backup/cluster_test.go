@@ -103,7 +103,16 @@ func (w *world) open(fs *crashfs.FS, st *store.Store, peers map[record.NodeID]*n
 	n := &node{w: w, fs: fs, store: st, peers: peers}
 	meta, _ := st.Meta()
 	id, inline := max(meta.Node, 1), func(f func()) { f() }
-	n.host = replica.New(replica.Options{Node: id, Store: st, Transport: n, Clock: w.clock, Loops: 1, KeepLog: 1, KeepLogForSlow: 1, Fatal: w.must})
+	n.host = replica.New(replica.Options{
+		Node:           id,
+		Store:          st,
+		Transport:      n,
+		Clock:          w.clock,
+		Loops:          1,
+		KeepLog:        1,
+		KeepLogForSlow: 1,
+		Fatal:          w.must,
+	})
 	open := func(string) (bucket.Bucket, error) { return w.bucket, nil }
 	var err error
 	n.Broker, err = broker.Open(broker.Options{

@@ -85,7 +85,8 @@ func (b *Backup) send(to record.NodeID, m *message) {
 }
 
 func (b *Backup) reply(m *message, err error) {
-	if m.reply = true; err != nil {
+	m.reply = true
+	if err != nil {
 		text := err.Error()
 		m.refusal = text[:min(len(text), maxReason)]
 	}

@@ -26,16 +26,19 @@ func TestPauseEndsByItselfAndIsThenRefused(t *testing.T) {
 	})
 	appended := false
 	n.begin("t", 0, "a", func(err error) { appended = err == nil })
-	if w.settle(); appended {
+	w.settle()
+	if appended {
 		t.Fatal("a paused group has appended")
 	}
 	w.clock.Advance(minPause)
-	if w.settle(); !appended {
+	w.settle()
+	if !appended {
 		t.Fatal("the pause has not ended")
 	}
 	var result error
 	g.Unpause(end, func(err error) { result = err })
-	if w.settle(); !errors.Is(result, replica.ErrLogGrew) {
+	w.settle()
+	if !errors.Is(result, replica.ErrLogGrew) {
 		t.Fatalf("a log that has grown is confirmed with %v", result)
 	}
 }
@@ -61,7 +64,8 @@ func TestCutsHoldNoEffectWithoutItsCause(t *testing.T) {
 	write = func() {
 		n.begin("t", written%testShards, "x", func(err error) {
 			w.must(err)
-			if written++; !stop {
+			written++
+			if !stop {
 				w.clock.AfterFunc(15*time.Millisecond, write)
 			}
 		})

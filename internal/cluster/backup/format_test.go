@@ -90,7 +90,12 @@ func sampleLog(t *testing.T, x timeline) (key string, object []byte) {
 }
 
 func sampleManifest(t *testing.T, x timeline) (key string, object []byte) {
-	m := &manifest{state.Cut{CutID: state.CutID{Sequence: 9, Random: 0xd}, Time: 1700000060000, Positions: []state.Position{samplePosition}}, 2, 3, []byte("sealed")}
+	m := &manifest{
+		state.Cut{CutID: state.CutID{Sequence: 9, Random: 0xd}, Time: 1700000060000, Positions: []state.Position{samplePosition}},
+		2,
+		3,
+		[]byte("sealed"),
+	}
 	key = x.cutKey(m.listed())
 	object = m.encode(key)
 	if err := x.put(t.Context(), key, object); err != nil {

@@ -74,7 +74,8 @@ func newObject() []byte { return append([]byte(magic), objectVersion, 0) }
 // so an object is valid only under that key.
 func (e encryption) seal(key string, object []byte) []byte {
 	if e.aead != nil {
-		object = e.aead.Seal(append([]byte(magic), objectVersion, 1), nil, object[headerSize:], []byte(key)) //nolint:gosec // the AEAD chooses a random nonce
+		//nolint:gosec // the AEAD chooses a random nonce
+		object = e.aead.Seal(append([]byte(magic), objectVersion, 1), nil, object[headerSize:], []byte(key))
 	}
 	return binary.LittleEndian.AppendUint32(object, checksum(key, object))
 }
@@ -87,7 +88,8 @@ func checksum(key string, data []byte) uint32 {
 func (e encryption) open(key string, object []byte) ([]byte, error) {
 	end := len(object) - checksumSize
 	switch {
-	case end < headerSize || !bytes.HasPrefix(object, []byte(magic)) || binary.LittleEndian.Uint32(object[end:]) != checksum(key, object[:end]):
+	case end < headerSize || !bytes.HasPrefix(object, []byte(magic)) ||
+		binary.LittleEndian.Uint32(object[end:]) != checksum(key, object[:end]):
 		return nil, damaged(key, errors.New("its checksum does not match"))
 	case object[len(magic)] != objectVersion:
 		return nil, fmt.Errorf("%w: %s has version %d", ErrNewerFormat, key, object[len(magic)])
@@ -206,7 +208,12 @@ func (t timeline) readManifest(ctx context.Context, c listedCut) (*manifest, err
 		return nil, err
 	}
 	r := codec.NewReader(payload)
-	m := &manifest{level: uint32(r.Uvarint(math.MaxUint32)), lastNode: record.NodeID(readUnsigned(&r)), secretsKey: r.Bytes(r.Len()), Cut: state.ReadCut(&r)}
+	m := &manifest{
+		level:      uint32(r.Uvarint(math.MaxUint32)),
+		lastNode:   record.NodeID(readUnsigned(&r)),
+		secretsKey: r.Bytes(r.Len()),
+		Cut:        state.ReadCut(&r),
+	}
 	if len(m.Positions) == 0 || m.Positions[0].Group != record.MetadataShard {
 		r.Fail("the metadata group is missing")
 	}

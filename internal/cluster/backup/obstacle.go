@@ -22,7 +22,8 @@ func (b *Backup) Obstacle(ctx context.Context, newBases bool) error {
 		return status.KeyErr
 	case !needsOperator(status.Err) && !needsOperator(tier.Err):
 	case !status.Enabled:
-		if tier.ChangeErr = b.probeURL(ctx, tier.NextURL); needsOperator(tier.ChangeErr) {
+		tier.ChangeErr = b.probeURL(ctx, tier.NextURL)
+		if needsOperator(tier.ChangeErr) {
 			return tier.Explain(ErrNoBackup)
 		}
 	case slices.ContainsFunc(b.groups(), b.leads): // otherwise the other nodes upload everything

@@ -20,7 +20,11 @@ func (n *node) wantObstacle(newBases bool, want error) {
 }
 
 func TestBucketAsObstacle(t *testing.T) {
-	for failure, want := range map[error]error{bucket.ErrDenied: bucket.ErrDenied, bucket.ErrNoBucket: bucket.ErrNoBucket, bucket.ErrUnavailable: nil} {
+	for failure, want := range map[error]error{
+		bucket.ErrDenied:      bucket.ErrDenied,
+		bucket.ErrNoBucket:    bucket.ErrNoBucket,
+		bucket.ErrUnavailable: nil,
+	} {
 		w, fs := newWorld(t), crashfs.New()
 		w.bucket.Fail(failure)
 		n := w.open(fs, w.openStore(fs), nil)

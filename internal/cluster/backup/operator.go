@@ -148,7 +148,8 @@ func eachTimeline(ctx context.Context, in bucket.Bucket, visit func(timeline, []
 	})
 	for i := 0; err == nil && i < len(timelines); i++ {
 		var cuts []listedCut
-		if cuts, err = timelines[i].listCuts(ctx); err == nil {
+		cuts, err = timelines[i].listCuts(ctx)
+		if err == nil {
 			err = visit(timelines[i], cuts)
 		}
 	}

@@ -18,7 +18,8 @@ const nobody = 0
 func (t timeline) owner(ctx context.Context) (owner, marker uint64, err error) {
 	owner = t.id
 	err = t.list(ctx, t.ownerFolder(), 2, func(_ bucket.Info, n []uint64) {
-		if owner = n[1]; n[0] == marker {
+		owner = n[1]
+		if n[0] == marker {
 			owner = nobody
 		}
 		marker = n[0]

@@ -71,7 +71,8 @@ func (b *Backup) startPut(ctx context.Context, p *put) {
 func (b *Backup) retryPuts(ctx context.Context, w *window) (err error) {
 	*w = slices.DeleteFunc(*w, func(p *put) bool { return p.stored || p.abandoned && !p.running })
 	for _, p := range *w {
-		if err = cmp.Or(err, p.err); !p.running && b.o.Clock.Mono() >= p.retryAt {
+		err = cmp.Or(err, p.err)
+		if !p.running && b.o.Clock.Mono() >= p.retryAt {
 			b.startPut(ctx, p)
 		}
 	}

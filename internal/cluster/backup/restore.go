@@ -213,7 +213,8 @@ func (r *Restore) loadGroup(ctx context.Context, into *store.Store, i int) error
 	}
 	group := replica.Restorer{Store: into, Group: p.Group}
 	l := loader{from: r.from, into: into, encryption: e, downloads: r.o.Downloads, loaded: func(bytes int) {
-		if r.done += int64(bytes); r.o.Progress != nil {
+		r.done += int64(bytes)
+		if r.o.Progress != nil {
 			r.o.Progress(r.done, r.Bytes)
 		}
 	}}
@@ -246,7 +247,8 @@ func (l *loader) load(ctx context.Context, p *state.Position, withBase bool, log
 		if err != nil {
 			return err
 		}
-		if l.into.LookAtDisk(); l.into.Health().State == store.DiskFull {
+		l.into.LookAtDisk()
+		if l.into.Health().State == store.DiskFull {
 			return ErrDiskFull
 		}
 		entries, err := o.decode(object, l.encryption, p, base)
@@ -259,7 +261,8 @@ func (l *loader) load(ctx context.Context, p *state.Position, withBase bool, log
 	if withBase {
 		base.to = l.into.NewImport(p.Group)
 		defer base.to.Abort()
-		if err = l.from.download(ctx, l.from.baseParts(p), l.downloads, load); err == nil {
+		err = l.from.download(ctx, l.from.baseParts(p), l.downloads, load)
+		if err == nil {
 			err = group.Begin(base.to, p.Base.Index, p.Base.Term, base.time)
 		}
 	}
@@ -281,7 +284,8 @@ type importer struct {
 
 func (im *importer) Page(key, value []byte) {
 	taken, err := im.time.TakePage(key, value)
-	if im.err = cmp.Or(im.err, err); im.err == nil && !taken {
+	im.err = cmp.Or(im.err, err)
+	if im.err == nil && !taken {
 		im.err = im.to.AddPages([]store.Page{{Key: key, Value: value}})
 	}
 }

@@ -120,8 +120,13 @@ func TestTieredRecordsStayWhereTheyAre(t *testing.T) {
 		t.Errorf("the bases have %d bytes", s.BaseBytes)
 	}
 	p := w.restore(RestoreOptions{}).Metadata.Topic("t").Partitions[0]
-	if p.Replica().LogStartOffset() != 0 || p.Replica().LocalStart() < 8 || p.Replica().TieredEnd() < p.Replica().LocalStart() || p.Replica().HighWatermark() != 9 || p.Replica().Tiered()[0].Timeline != n.timeline() {
-		t.Errorf("local from %d, tiered up to %d, of %d to %d", p.Replica().LocalStart(), p.Replica().TieredEnd(), p.Replica().LogStartOffset(), p.Replica().HighWatermark())
+	if p.Replica().LogStartOffset() != 0 ||
+		p.Replica().LocalStart() < 8 ||
+		p.Replica().TieredEnd() < p.Replica().LocalStart() ||
+		p.Replica().HighWatermark() != 9 ||
+		p.Replica().Tiered()[0].Timeline != n.timeline() {
+		t.Errorf("local from %d, tiered up to %d, of %d to %d",
+			p.Replica().LocalStart(), p.Replica().TieredEnd(), p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 }
 
@@ -158,7 +163,8 @@ func TestEncryption(t *testing.T) {
 	w.options.Key = nil
 	n = w.start(n.fs)
 	made := n.request(false)
-	if w.advance(DefaultInterval); made() || !errors.Is(n.backup.Status().Err, ErrKey) {
+	w.advance(DefaultInterval)
+	if made() || !errors.Is(n.backup.Status().Err, ErrKey) {
 		t.Errorf("a node without the key goes on: %+v", n.backup.Status())
 	}
 	w.until("new bases end the encryption", n.request(true))
@@ -203,10 +209,12 @@ func TestChangedKeyNeedsConfirmation(t *testing.T) {
 			t.Errorf("cut %d is listed with key %s, want %s", c.Sequence, c.Key, want)
 		}
 	}
-	if _, err = w.plan(RestoreOptions{Key: oldKey}); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "needs key "+s.Key.String()) {
+	_, err = w.plan(RestoreOptions{Key: oldKey})
+	if !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "needs key "+s.Key.String()) {
 		t.Errorf("restoring with the old key: %v", err)
 	}
-	if s = n.backup.Status(); s.Err != nil || s.KeyErr != nil || len(listed) < 8 {
+	s = n.backup.Status()
+	if s.Err != nil || s.KeyErr != nil || len(listed) < 8 {
 		t.Errorf("with %d cuts: %+v", len(listed), s)
 	}
 }
@@ -239,7 +247,8 @@ func TestDamagedAndMissingObjects(t *testing.T) {
 		t.Errorf("restoring a log with a gap: %v", err)
 	}
 	report, err := n.backup.Verify(t.Context(), time.Time{})
-	if err != nil || len(report.Problems) != 2 || !errors.Is(report.Problems[0], ErrDamaged) || !errors.Is(report.Problems[1], bucket.ErrNotFound) {
+	if err != nil || len(report.Problems) != 2 || !errors.Is(report.Problems[0], ErrDamaged) ||
+		!errors.Is(report.Problems[1], bucket.ErrNotFound) {
 		t.Fatalf("%+v, %v", report, err)
 	}
 	for range 2 { // the second finds that the new bases replace the damaged ones
@@ -253,7 +262,8 @@ func TestDamagedAndMissingObjects(t *testing.T) {
 
 	cuts := w.keys(n.timeline(), "cut/")
 	w.bucket.Damage(cuts[len(cuts)-1], 10)
-	if report, err = n.backup.Verify(t.Context(), time.Time{}); err != nil || len(report.Problems) != 1 {
+	report, err = n.backup.Verify(t.Context(), time.Time{})
+	if err != nil || len(report.Problems) != 1 {
 		t.Errorf("with a damaged manifest: %+v, %v", report, err)
 	}
 }
@@ -267,7 +277,8 @@ func TestNoCutWithoutTheMarker(t *testing.T) {
 	n.write("t", "a")
 	made := n.request(false)
 	w.advance(2 * DefaultInterval)
-	if err := n.backup.Status().Err; n.Metadata.Backup().Sequence != before.Sequence || err == nil || !strings.Contains(err.Error(), "marker") {
+	err := n.backup.Status().Err
+	if n.Metadata.Backup().Sequence != before.Sequence || err == nil || !strings.Contains(err.Error(), "marker") {
 		t.Fatalf("after cut %d: %+v, %v", before.Sequence, n.Metadata.Backup(), err)
 	}
 	w.must(w.bucket.Put(t.Context(), marker, []byte(marker)))

@@ -211,7 +211,8 @@ func (b *Backup) deleteGarbage(ctx context.Context, t *target) bool {
 	}
 	key := l.garbage[0]
 	err := t.delete(ctx, key)
-	if l.garbage = l.garbage[1:]; err != nil {
+	l.garbage = l.garbage[1:]
+	if err != nil {
 		l.cleaner = cleaner{}
 	} else if len(l.cuts) > 1 && key == t.cutKey(l.cuts[0]) {
 		l.cuts = l.cuts[1:] // the round in progress has listed it

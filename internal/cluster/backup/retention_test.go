@@ -121,7 +121,8 @@ func TestTakeOverDeletesOnlyAfterResume(t *testing.T) {
 	if s := n.Metadata.Backup(); !slices.Equal(s.Kept.Disowned, []uint64{id}) || len(r.backup.Status().Stopped) > 0 {
 		t.Errorf("the old cluster has %+v, the new one %+v", s.Kept, r.backup.Status())
 	}
-	if disowned, former := n.backup.Status().Disowned, n.Tiers.Status().Former; !slices.Contains(disowned, id) || !slices.Contains(former, id) {
+	disowned, former := n.backup.Status().Disowned, n.Tiers.Status().Former
+	if !slices.Contains(disowned, id) || !slices.Contains(former, id) {
 		t.Errorf("the old cluster has lost the timelines %x, and has objects in %x", disowned, former)
 	}
 }
@@ -147,7 +148,8 @@ func TestCopyOfADataFolderStopsAllDeleting(t *testing.T) {
 		x.release("t")
 	}
 	tiered := w.keys(id, "data/")
-	if w.skip(2 * testRetention); !slices.Equal(w.keys(id, "data/"), tiered) {
+	w.skip(2 * testRetention)
+	if !slices.Equal(w.keys(id, "data/"), tiered) {
 		t.Fatal("objects were deleted without an owner")
 	}
 

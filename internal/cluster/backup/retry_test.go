@@ -36,7 +36,8 @@ func TestVerifyAndRestoreThroughAFailingBucket(t *testing.T) {
 	// Every call fails twice and then succeeds. The marker is exempt, because it is read within other calls.
 	attempts, quick := map[buckettest.Call]int{}, &skipPauses{Clock: w.clock}
 	w.bucket.SetFaults(func(c buckettest.Call) buckettest.Fault {
-		if attempts[c]++; attempts[c]%3 == 0 || strings.Contains(c.Key, "marker") {
+		attempts[c]++
+		if attempts[c]%3 == 0 || strings.Contains(c.Key, "marker") {
 			return buckettest.Fault{}
 		}
 		quick.failed = true
@@ -48,7 +49,14 @@ func TestVerifyAndRestoreThroughAFailingBucket(t *testing.T) {
 	w.must(err)
 	n.halt()
 
-	r, err := PlanRestore(t.Context(), RestoreOptions{URL: testURL, Bucket: w.bucket, Clock: quick, Logger: quiet, TakeOver: true, Downloads: 1})
+	r, err := PlanRestore(t.Context(), RestoreOptions{
+		URL:       testURL,
+		Bucket:    w.bucket,
+		Clock:     quick,
+		Logger:    quiet,
+		TakeOver:  true,
+		Downloads: 1,
+	})
 	w.must(err)
 	fs := crashfs.New()
 	st := w.openStore(fs)

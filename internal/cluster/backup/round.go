@@ -115,7 +115,8 @@ func (b *Backup) continueWith(then func(context.Context) error) (done func(error
 			if b.leader != l {
 				return
 			}
-			if l.waiting = false; err == nil {
+			l.waiting = false
+			if err == nil {
 				l.next = then
 			}
 			b.failRound(err)

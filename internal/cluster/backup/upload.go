@@ -177,7 +177,8 @@ func (b *Backup) uploadLog(ctx context.Context, t *target) bool {
 		if !b.logDue(s, end) {
 			continue
 		}
-		if s.logErr = b.copyLog(ctx, t, s, logObject{first: end + 1, last: end, previous: id}); s.logErr != nil {
+		s.logErr = b.copyLog(ctx, t, s, logObject{first: end + 1, last: end, previous: id})
+		if s.logErr != nil {
 			s.logAfter = b.o.Clock.Mono() + retryDelay
 		}
 		return true

@@ -70,7 +70,8 @@ func TestCutWaitsForAnObjectThatWasOvertaken(t *testing.T) {
 	values := fullValues(3)
 	n.write("t", values...)
 	made := n.request(false)
-	if w.advance(DefaultInterval); made() || !strings.Contains(fmt.Sprint(n.backup.Status().Err), first) {
+	w.advance(DefaultInterval)
+	if made() || !strings.Contains(fmt.Sprint(n.backup.Status().Err), first) {
 		t.Fatalf("without %s: %+v", first, n.backup.Status())
 	}
 	w.bucket.SetFaults(nil)
@@ -176,7 +177,8 @@ func TestShardsThatANodeLearnsOfOutOfOrder(t *testing.T) {
 	}
 	w.await(func(done func(error)) { n.AddReplica(5, 0, self, done) })
 	n.halt()
-	if n = w.open(fs, w.openStore(fs), nil); !slices.Equal(n.Shards(), []record.ShardID{1, 2, 3, 5}) {
+	n = w.open(fs, w.openStore(fs), nil)
+	if !slices.Equal(n.Shards(), []record.ShardID{1, 2, 3, 5}) {
 		t.Fatalf("the node starts with shards %v", n.Shards())
 	}
 	w.until("the node is ready", n.ready)

@@ -82,7 +82,8 @@ func (c *Calls) askEach(ctx context.Context, nodes []record.NodeID, service stri
 		}
 	}
 	for _, answer := range asked {
-		if m.env.Wait(ctx, answer.done); answer.arrived() && len(answer.value) > 0 {
+		m.env.Wait(ctx, answer.done)
+		if answer.arrived() && len(answer.value) > 0 {
 			answers = append(answers, answer.value)
 		}
 	}

@@ -46,7 +46,8 @@ func (c *Clock) read() (now time.Time, offset time.Duration) {
 	own := c.Clock.Now()
 	if origin := atomicptr.Load(&c.adopted).origin; !origin.IsZero() {
 		now = origin.Add(c.Mono())
-		if offset = own.Sub(now); offset.Abs() > ClockTolerance {
+		offset = own.Sub(now)
+		if offset.Abs() > ClockTolerance {
 			return now, offset
 		}
 	}

@@ -31,7 +31,12 @@ type ClockStatus struct {
 
 // ClockStatus does not wait. What it says of other nodes may be a few seconds old.
 func (m *Manager) ClockStatus() ClockStatus {
-	s := ClockStatus{Now: m.o.Clock.Now(), Trust: m.TimeTrust(), Offsets: map[record.NodeID]time.Duration{}, Ahead: map[record.ShardID]time.Duration{}}
+	s := ClockStatus{
+		Now:     m.o.Clock.Now(),
+		Trust:   m.TimeTrust(),
+		Offsets: map[record.NodeID]time.Duration{},
+		Ahead:   map[record.ShardID]time.Duration{},
+	}
 	s.Step, s.HoldLeft = m.host.Stepped()
 	c, mono := &m.clocks, m.o.Clock.Mono()
 	c.mu.Lock()
@@ -93,7 +98,8 @@ func (m *Manager) ResetClock(ctx context.Context) error {
 		case len(ahead) == 0:
 			return nil
 		case ctx.Err() != nil:
-			return fmt.Errorf("log time is still ahead in shards %v; try again when they have leaders: %w", slices.Sorted(maps.Keys(ahead)), ctx.Err())
+			return fmt.Errorf("log time is still ahead in shards %v; try again when they have leaders: %w",
+				slices.Sorted(maps.Keys(ahead)), ctx.Err())
 		}
 	}
 }

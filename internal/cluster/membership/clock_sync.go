@@ -136,7 +136,8 @@ func (m *Manager) answerClock(body []byte) []byte {
 	}
 	c := &m.clocks
 	c.mu.Lock()
-	if delete(c.questions, q.from.Node); q.from.wrong() {
+	delete(c.questions, q.from.Node)
+	if q.from.wrong() {
 		c.questions[q.from.Node] = clockQuestion{q.from, mono}
 	}
 	a.others = c.wrongAskers(mono)
@@ -195,7 +196,8 @@ func (m *Manager) compareClocks(mono time.Duration) {
 	if !c.disputed {
 		c.disputedAt = mono
 	}
-	switch c.disputed = !ok; {
+	c.disputed = !ok
+	switch {
 	case ok:
 		m.adoptTime(adoptedTime{origin: origin})
 	case atomicptr.Load(&m.o.Clock.adopted).agreed(): // the monotonic clock continues the last agreement

@@ -59,7 +59,13 @@ func TestAJumpBetweenAgreementsHasNoEffect(t *testing.T) {
 }
 
 func FuzzClockAnswer(f *testing.F) {
-	seed := clockAnswer{sent: 1, machine: 2, agreed: true, voters: 3, others: []NodeClock{{4, -time.Hour, []replica.GroupAhead{{Group: 5, By: 6}}}}}
+	seed := clockAnswer{
+		sent:    1,
+		machine: 2,
+		agreed:  true,
+		voters:  3,
+		others:  []NodeClock{{4, -time.Hour, []replica.GroupAhead{{Group: 5, By: 6}}}},
+	}
 	f.Add(codec.AppendFields(nil, seed.fields))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var a, again clockAnswer

@@ -102,7 +102,8 @@ func (m *Manager) command(ctx context.Context, cmd member.Command) (member.Resul
 		if err == nil || isPermanent(err) {
 			return r, err
 		}
-		if m.env.sleep(ctx, retryDelay); ctx.Err() != nil {
+		m.env.sleep(ctx, retryDelay)
+		if ctx.Err() != nil {
 			return r, fmt.Errorf("proposing a membership change: %w", err)
 		}
 	}

@@ -66,7 +66,8 @@ func (e *Environment) sleep(ctx context.Context, d time.Duration, signals ...<-c
 func (e *Environment) await(ctx context.Context, start func(done func(error))) error {
 	f := newFuture[error]()
 	start(f.set)
-	if e.Wait(ctx, f.done); !f.arrived() {
+	e.Wait(ctx, f.done)
+	if !f.arrived() {
 		return ctx.Err()
 	}
 	return f.value

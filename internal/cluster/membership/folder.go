@@ -93,7 +93,8 @@ func OpenFolder(env *Environment, fs vfs.FS, dir string) (*Folder, error) {
 		return nil, fmt.Errorf("reading the node's identity: %w", err)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, maxFile))
-	if err = errors.Join(err, file.Close()); err == nil {
+	err = errors.Join(err, file.Close())
+	if err == nil {
 		err = json.Unmarshal(text, &f.identity)
 	}
 	if err == nil && f.Format != folderForm {
@@ -129,7 +130,8 @@ func (f *Folder) save() error {
 	if err == nil {
 		err = file.Sync()
 	}
-	if err = errors.Join(err, file.Close()); err == nil {
+	err = errors.Join(err, file.Close())
+	if err == nil {
 		err = f.fs.Rename(temp, f.fs.PathJoin(f.dir, folderFile))
 	}
 	if err == nil {
@@ -154,7 +156,8 @@ func (f *Folder) start() (nonce uint64, err error) {
 	if !f.Member() || f.Founding != nil {
 		return 0, nil
 	}
-	if f.Starts++; fault.On(fault.ForgetStart) {
+	f.Starts++
+	if fault.On(fault.ForgetStart) {
 		return newNonce()
 	}
 	if err := f.save(); err != nil {

@@ -61,7 +61,8 @@ func TestFoundingGoesOnAfterACrash(t *testing.T) {
 	if err := f.founded(); err != nil {
 		t.Fatal(err)
 	}
-	if f = open(t, fs.Crash(nil)); f.Founding != nil || !f.Member() {
+	f = open(t, fs.Crash(nil))
+	if f.Founding != nil || !f.Member() {
 		t.Errorf("the authority's key is left in the folder, or nothing is: %+v", f.identity)
 	}
 }

@@ -62,7 +62,8 @@ func (w *watch) noteFull(nodes []record.NodeID, now time.Time) {
 	defer w.mu.Unlock()
 	since := map[record.NodeID]time.Time{}
 	for _, id := range nodes {
-		if since[id] = w.fullSince[id]; since[id].IsZero() {
+		since[id] = w.fullSince[id]
+		if since[id].IsZero() {
 			since[id] = now
 		}
 	}

@@ -21,7 +21,8 @@ func TestGapsOfDifferentPeersDoNotAddUp(t *testing.T) {
 		{[]record.NodeID{2}, time.Second},
 		{nil, 0},
 	} {
-		if now = now.Add(time.Second); g.update(step.missed, now) != step.longest {
+		now = now.Add(time.Second)
+		if g.update(step.missed, now) != step.longest {
 			t.Errorf("step %d: the gaps are %v at %v, want %v as the longest", i, g, now, step.longest)
 		}
 	}

@@ -154,7 +154,11 @@ func TestAdviceForANode(t *testing.T) {
 		{member.Node{}, Unreachable, true, ShardStatus{Voters: voters, Unavailable: true}, "'polylog cluster recover --shard 1'"},
 	} {
 		c.node.ID, c.shard.ID = 1, 1
-		s := Status{spread: c.spread, Nodes: []NodeStatus{{Node: &c.node, State: c.state}}, Shards: []ShardStatus{{Leader: 2, Voters: voters}, c.shard}}
+		s := Status{
+			spread: c.spread,
+			Nodes:  []NodeStatus{{Node: &c.node, State: c.state}},
+			Shards: []ShardStatus{{Leader: 2, Voters: voters}, c.shard},
+		}
 		if got := s.NodeAdvice(&s.Nodes[0]); !strings.Contains(got, c.want) {
 			t.Errorf("%q lacks %q", got, c.want)
 		}

@@ -30,7 +30,8 @@ func (m *Manager) Found(ctx context.Context, at Addresses) error {
 	if err := m.o.Data.RaiseFormat(m.env.Level); err != nil { // a cluster starts at its founder's level
 		return fmt.Errorf("founding a cluster: %w", err)
 	}
-	if _, err = m.command(ctx, cmd); err != nil && !errors.Is(err, member.ErrFounded) {
+	_, err = m.command(ctx, cmd)
+	if err != nil && !errors.Is(err, member.ErrFounded) {
 		return fmt.Errorf("founding a cluster: %w", err)
 	}
 	m.again()

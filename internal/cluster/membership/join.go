@@ -83,7 +83,12 @@ func (f *Folder) Join(ctx context.Context, j *Joining) error {
 }
 
 func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*transport.Admission, error) {
-	x := transport.Applicant{Key: f.Key, Token: j.Token, Secret: j.Secret, Request: transport.Request{Info: f.info(j.Info), Replaces: j.Replaces, Gateway: j.Gateway}}
+	x := transport.Applicant{
+		Key:     f.Key,
+		Token:   j.Token,
+		Secret:  j.Secret,
+		Request: transport.Request{Info: f.info(j.Info), Replaces: j.Replaces, Gateway: j.Gateway},
+	}
 	a, err := f.env.Apply(ctx, &x, address)
 	if err == nil && a.SecretsKey != nil {
 		err = j.KeepSecretsKey(a.SecretsKey)

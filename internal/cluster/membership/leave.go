@@ -64,7 +64,8 @@ func (m *Manager) Drain(ctx context.Context) error {
 		if led == 0 {
 			return nil
 		}
-		if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
+		m.env.sleep(ctx, drainLook)
+		if ctx.Err() != nil {
 			return fmt.Errorf("%d shards are still led here: %w", led, ctx.Err())
 		}
 	}
@@ -109,7 +110,8 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 		if i < 0 || s.Nodes[i].Leads == 0 {
 			return nil
 		}
-		if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
+		m.env.sleep(ctx, drainLook)
+		if ctx.Err() != nil {
 			return fmt.Errorf("node %d still leads %d shards: %w", id, s.Nodes[i].Leads, ctx.Err())
 		}
 	}
@@ -177,7 +179,8 @@ func (m *Manager) catchUp(ctx context.Context, groups []record.ShardID) error {
 			if err == nil {
 				break
 			}
-			if m.env.sleep(ctx, retryDelay); ctx.Err() != nil {
+			m.env.sleep(ctx, retryDelay)
+			if ctx.Err() != nil {
 				return fmt.Errorf("shard %d has not caught up: %w", id, err)
 			}
 		}

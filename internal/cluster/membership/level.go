@@ -128,7 +128,8 @@ func (m *Manager) admissionLevel(supported uint32) uint32 {
 func (m *Manager) awaitAll(ctx context.Context, what string, met func(upgrade) bool) error {
 	for _, n := range m.upgrading(m.members()) {
 		for r := m.reports.get(n.ID); r == nil || !met(r.upgrade); r = m.reports.get(n.ID) {
-			if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
+			m.env.sleep(ctx, drainLook)
+			if ctx.Err() != nil {
 				return fmt.Errorf("node %d has not %s; its log may say why: %w", n.ID, what, ctx.Err())
 			}
 		}

@@ -60,7 +60,8 @@ func (f *Folder) Listen(ctx context.Context, a Addresses) (net.Listener, error) 
 		return nil, errors.Join(fmt.Errorf("finding out by which address others reach this node: %w", err), l.Close())
 	}
 	f.Bound = l.Addr().String()
-	if f.Advertise = a.Advertise; a.Advertise == "" {
+	f.Advertise = a.Advertise
+	if a.Advertise == "" {
 		f.Advertise = net.JoinHostPort(host, port)
 	}
 	return l, nil
@@ -102,7 +103,8 @@ func ownSeed(ctx context.Context, seeds []string, bound netip.AddrPort) string {
 		ips, _ := net.DefaultResolver.LookupNetIP(one, "ip", host) // another node's name may not exist yet
 		cancel()
 		for _, ip := range ips {
-			if ip = ip.Unmap(); ip == bound.Addr().Unmap() || bound.Addr().IsUnspecified() && isLocal(ip) {
+			ip = ip.Unmap()
+			if ip == bound.Addr().Unmap() || bound.Addr().IsUnspecified() && isLocal(ip) {
 				return seed
 			}
 		}

@@ -174,7 +174,8 @@ func (r rest) note(id record.ShardID, p *member.Placement, now time.Time) rest {
 	if r.leader != 0 && r.leader != p.Preferred(id) {
 		r.leaderAt = now
 	}
-	if r.leader = p.Preferred(id); p.Move.Reason == member.ForLoad {
+	r.leader = p.Preferred(id)
+	if p.Move.Reason == member.ForLoad {
 		r.movedAt = now
 	}
 	return r
@@ -186,7 +187,8 @@ func (m *Manager) addLoadFacts(f *member.Facts) {
 	now := m.env.Now()
 	for _, id := range f.Shards[1:] {
 		g, last, rest := f.Groups[id], m.reports.lastMeasured(id), m.watch.restOf(id)
-		if g.Load = last.rates(m.o.Load.Window); g.Leaderless { // a shard does not shrink during an election
+		g.Load = last.rates(m.o.Load.Window)
+		if g.Leaderless { // a shard does not shrink during an election
 			g.Bytes = last.bytes
 		}
 		g.LeaderRests, g.ReplicaRests = now.Sub(rest.leaderAt).Abs() < m.o.Load.LeaderRest, now.Sub(rest.movedAt).Abs() < m.o.Load.ReplicaRest

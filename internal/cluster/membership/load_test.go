@@ -24,7 +24,8 @@ func feed(m *meter, samples int, rates map[record.PartitionID]uint64) {
 func TestLoadSurvivesAnElection(t *testing.T) {
 	rates := map[record.PartitionID]uint64{1: 1000, 2: 4000, 3: 2000, 4: 3000}
 	first := newMeter(1, load{})
-	if feed(first, 1, rates); first.rates(loadWindow).Known {
+	feed(first, 1, rates)
+	if first.rates(loadWindow).Known {
 		t.Fatal("the sample in which the leadership began counts")
 	}
 	feed(first, loadSamples-1, rates)
@@ -36,7 +37,10 @@ func TestLoadSurvivesAnElection(t *testing.T) {
 		term record.Term
 		load load
 	}{{2, first.load}, {3, load{}}, {1, load{span: 1}}} { // a leader that knows nothing, and a deposed one
-		r.noteMeasured(&report{Leads: map[record.ShardID]led{1: {replicas: replicas{Term: old.term}}}, Loads: map[record.ShardID]load{1: old.load}})
+		r.noteMeasured(&report{
+			Leads: map[record.ShardID]led{1: {replicas: replicas{Term: old.term}}},
+			Loads: map[record.ShardID]load{1: old.load},
+		})
 	}
 	second := newMeter(4, r.lastMeasured(1).load)
 	feed(second, 2, rates)
@@ -46,7 +50,8 @@ func TestLoadSurvivesAnElection(t *testing.T) {
 	if got := fmt.Sprint(second.busiest); got != "[{2 1200000} {4 900000} {3 600000}]" {
 		t.Errorf("the busiest partitions are %s", got)
 	}
-	if feed(second, 20*loadSamples, map[record.PartitionID]uint64{5: 100}); len(second.partitions) != 1 || second.busiest[0].id != 5 {
+	feed(second, 20*loadSamples, map[record.PartitionID]uint64{5: 100})
+	if len(second.partitions) != 1 || second.busiest[0].id != 5 {
 		t.Errorf("after the load has shifted: %v of %v", second.busiest, second.partitions)
 	}
 }
@@ -58,7 +63,8 @@ func TestRestsBeginWithAChange(t *testing.T) {
 		t.Errorf("at first: %+v", r)
 	}
 	r = r.note(1, &member.Placement{Voters: voters, Leader: 3, Move: member.Move{From: 2, To: 4, Reason: member.ForLoad}}, began)
-	if r = r.note(1, &member.Placement{Voters: voters, Leader: 3}, began.Add(time.Minute)); r != (rest{3, began, began}) {
+	r = r.note(1, &member.Placement{Voters: voters, Leader: 3}, began.Add(time.Minute))
+	if r != (rest{3, began, began}) {
 		t.Errorf("after a change: %+v", r)
 	}
 }

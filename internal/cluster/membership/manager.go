@@ -198,7 +198,13 @@ type Manager struct {
 
 // New returns a manager. The caller must call Attach before using it.
 func New(o Options) *Manager {
-	m := &Manager{o: o, env: o.Folder.env, wake: make(chan struct{}, 1), mayFound: make(chan struct{}, 1), peerAddresses: map[record.NodeID]string{}}
+	m := &Manager{
+		o:             o,
+		env:           o.Folder.env,
+		wake:          make(chan struct{}, 1),
+		mayFound:      make(chan struct{}, 1),
+		peerAddresses: map[record.NodeID]string{},
+	}
 	m.mayFound <- struct{}{}
 	m.absent, m.missing, m.began = map[record.NodeID]*absence{}, gaps{}, m.env.Now()
 	m.lingering = map[record.NodeID]time.Time{}

@@ -81,7 +81,8 @@ func TestALiveRetiredNodeKeepsItsConnectionsBriefly(t *testing.T) {
 		t.Errorf("after the retirement, the addresses are %v", n.addresses)
 	}
 	n.now = n.now.Add(lingerTime)
-	if m.disconnectRetired(); n.addresses[live] != "" {
+	m.disconnectRetired()
+	if n.addresses[live] != "" {
 		t.Error("a retired node that does not stop stays connected")
 	}
 }

@@ -60,7 +60,13 @@ func (m *Manager) addMoves(s *Status, members *member.Snapshot) {
 		}
 	}
 	for _, w := range plan.Waiting {
-		s.Moves = append(s.Moves, Move{Shard: w.Shard, From: w.From, Reason: w.Reason, Bytes: facts.Groups[w.Shard].Bytes, Blocked: string(w.Blocked)})
+		s.Moves = append(s.Moves, Move{
+			Shard:   w.Shard,
+			From:    w.From,
+			Reason:  w.Reason,
+			Bytes:   facts.Groups[w.Shard].Bytes,
+			Blocked: string(w.Blocked),
+		})
 	}
 	slices.SortStableFunc(s.Moves, func(a, b Move) int { return cmp.Compare(a.Shard, b.Shard) })
 }
@@ -76,7 +82,8 @@ func (m *Manager) describeMove(s *Status, shard *ShardStatus, p *member.Placemen
 		move.Blocked = fmt.Sprintf("node %d %s", move.To, troubles[target.state()])
 	}
 	if p.Copying() {
-		if move.Copied = 0; target != nil {
+		move.Copied = 0
+		if target != nil {
 			move.Copied = min(target.Copied[shard.ID], move.Bytes)
 		}
 	}
@@ -183,7 +190,8 @@ func (m *Manager) logRetiring(s *member.Snapshot) {
 	if self == nil || self.Retiring == m.retiring {
 		return
 	}
-	if m.retiring = self.Retiring; m.retiring {
+	m.retiring = self.Retiring
+	if m.retiring {
 		m.o.Logger.Info("this node is retiring: it stops when its replicas have moved away")
 	} else {
 		m.o.Logger.Info("this node's retirement is cancelled")
@@ -210,7 +218,8 @@ func (m *Manager) Move(ctx context.Context, shard record.ShardID, from, to recor
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotMoved, err)
 	}
-	if _, err = m.command(ctx, cmd); !errors.Is(err, member.ErrStale) {
+	_, err = m.command(ctx, cmd)
+	if !errors.Is(err, member.ErrStale) {
 		return err
 	}
 	// An attempt whose answer was lost may have made the command stale.

@@ -38,11 +38,13 @@ func (m *Manager) logPlan(commands []member.Command) {
 	for _, cmd := range commands {
 		switch cmd := cmd.(type) {
 		case *member.Place:
-			m.o.Logger.Debug("a shard is placed", "shard", uint32(cmd.Shard), "voters", cmd.Voters, "learners", cmd.Learners, "leader", uint64(cmd.Leader))
+			m.o.Logger.Debug("a shard is placed",
+				"shard", uint32(cmd.Shard), "voters", cmd.Voters, "learners", cmd.Learners, "leader", uint64(cmd.Leader))
 			if move := cmd.Move; move.To == 0 {
 				placed++
 			} else if !slices.Contains(cmd.Voters, move.To) {
-				m.o.Logger.Info("a replica moves", "shard", uint32(cmd.Shard), "from", uint64(move.From), "to", uint64(move.To), "reason", move.Reason.String())
+				m.o.Logger.Info("a replica moves",
+					"shard", uint32(cmd.Shard), "from", uint64(move.From), "to", uint64(move.To), "reason", move.Reason.String())
 			}
 		case *member.AddShards:
 			m.o.Logger.Info("shards are added for the larger cluster", "shards", len(cmd.Places))

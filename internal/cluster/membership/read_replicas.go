@@ -130,7 +130,8 @@ func (m *Manager) recallReaders(s *member.Snapshot) {
 	m.readReplicas.update(func(key readReplica, x *readers) bool {
 		g, votes := m.host.Group(key.shard), slices.Contains(s.Placement(key.shard).Voters, key.node)
 		latest := m.reports.get(key.node)
-		if x.observe(now, g != nil && g.IsLeader(), votes, latest); latest != nil {
+		x.observe(now, g != nil && g.IsLeader(), votes, latest)
+		if latest != nil {
 			return now.Sub(x.ledAt) < readerLease
 		}
 		if votes { // a follower that has moved away has sent its consumers back

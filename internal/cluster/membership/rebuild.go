@@ -61,7 +61,13 @@ type DamagedData interface {
 // not agree within rebuildTime, Rebuild only removes the mark. In both cases the data can be
 // opened after Rebuild has returned nil. While it runs, Rebuild calls waiting() on the caller's
 // goroutine with the reason why the node is waiting.
-func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers string) member.Info, waiting func(reason string), log *slog.Logger) error {
+func (f *Folder) Rebuild(
+	ctx context.Context,
+	data DamagedData,
+	info func(peers string) member.Info,
+	waiting func(reason string),
+	log *slog.Logger,
+) error {
 	x := &rebuild{f: f, info: f.info(info), waiting: waiting, log: log}
 	waiting("this node's data is damaged, and it asks the other nodes to rebuild it")
 	if f.Successor == nil {
@@ -163,7 +169,8 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	case slices.ContainsFunc(s.Nodes(), func(n *member.Node) bool { return n.Replaces == old.ID }):
 		return nil, &transport.Refusal{Reason: fmt.Sprintf("another node is replacing node %d", old.ID)}
 	}
-	if refusal := m.refusePlace(s, &transport.Request{Key: r.Successor, Replaces: old.ID, Gateway: old.Gateway, Info: r.Info}); refusal != nil {
+	refusal := m.refusePlace(s, &transport.Request{Key: r.Successor, Replaces: old.ID, Gateway: old.Gateway, Info: r.Info})
+	if refusal != nil {
 		return nil, refusal
 	}
 	// Status reports can be seconds old. A successful ReadIndex proves that each shard has a

@@ -150,7 +150,8 @@ func (r *Recovery) chooseKeeper(s *member.Snapshot, answers map[record.NodeID]*s
 	p := s.Placement(r.Shard)
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
 		a := answers[id]
-		if r.Term = max(r.Term, a.Term); a.Leads {
+		r.Term = max(r.Term, a.Term)
+		if a.Leads {
 			return nil, notRecovered("shard %d has a leader, node %d", r.Shard, id)
 		}
 		if a.Copy.Index == 0 || !p.Keeps(id) || a.Member != replica.MemberOf(id, p.Added(id)) {
@@ -190,7 +191,9 @@ func checkCatalog(best *survivor, answers map[record.NodeID]*survivor) error {
 }
 
 // considerBackup makes the backup the source if it has more than the best replica, which may be nil.
-func (m *Manager) considerBackup(ctx context.Context, s *member.Snapshot, r *Recovery, best *survivor, answers map[record.NodeID]*survivor) error {
+func (m *Manager) considerBackup(
+	ctx context.Context, s *member.Snapshot, r *Recovery, best *survivor, answers map[record.NodeID]*survivor,
+) error {
 	var has, saved replica.Copy
 	if best != nil {
 		has = best.Copy
@@ -201,10 +204,12 @@ func (m *Manager) considerBackup(ctx context.Context, s *member.Snapshot, r *Rec
 			return fmt.Errorf("the backup may have more of shard %d than the nodes, and cannot be read: %w", r.Shard, err)
 		}
 	}
-	if r.Term = max(r.Term, saved.Term); best != nil && saved.Index == 0 {
+	r.Term = max(r.Term, saved.Term)
+	if best != nil && saved.Index == 0 {
 		return nil
 	}
-	if r.Source, r.Until, r.Keeper = member.FromBackup, saved.Time, 0; saved.Index == 0 {
+	r.Source, r.Until, r.Keeper = member.FromBackup, saved.Time, 0
+	if saved.Index == 0 {
 		r.Source = member.FromNothing
 	}
 	var most uint64
@@ -227,11 +232,15 @@ func (m *Manager) Recover(ctx context.Context, r *Recovery) error {
 	var err error
 	if r.Shard == record.MetadataShard {
 		err = m.recoverMetadata(ctx, &r.Recover)
-	} else if _, err = m.command(ctx, &r.Recover); errors.Is(err, member.ErrStale) && m.members().Recovery(r.Shard).Term == r.Term {
-		err = nil // an earlier attempt was logged
+	} else {
+		_, err = m.command(ctx, &r.Recover)
+		if errors.Is(err, member.ErrStale) && m.members().Recovery(r.Shard).Term == r.Term {
+			err = nil // an earlier attempt was logged
+		}
 	}
 	for err == nil && m.env.await(ctx, func(done func(error)) { m.broker.ReadBarrier(r.Shard, done) }) != nil {
-		if m.env.sleep(ctx, retryDelay); ctx.Err() != nil {
+		m.env.sleep(ctx, retryDelay)
+		if ctx.Err() != nil {
 			return fmt.Errorf("node %d is still recovering shard %d; its log says more: %w", r.Keeper, r.Shard, ctx.Err())
 		}
 	}

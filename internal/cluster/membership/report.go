@@ -242,7 +242,8 @@ func diskShare(disk store.Health, replicas []broker.ReplicaInfo) (used, total ui
 		used += uint64(max(r.Bytes, r.Copied))
 	}
 	room := disk.Free + disk.Reusable
-	if room -= min(room, disk.FullBelow); disk.State >= store.DiskFull {
+	room -= min(room, disk.FullBelow)
+	if disk.State >= store.DiskFull {
 		room = 0
 	}
 	return used, max(used+room, 1)

@@ -28,7 +28,9 @@ func decodeReport(body []byte) (*report, error) {
 
 func (r *report) fields(f *codec.Fields) {
 	f.String(&r.Version)
-	for _, flag := range [...]*bool{&r.Draining, &r.Starting, &r.Full, &r.Damaged, &r.Unreadable, &r.Partial, &r.NoBucket, &r.Loopback, &r.Steady, &r.Manual} {
+	for _, flag := range [...]*bool{
+		&r.Draining, &r.Starting, &r.Full, &r.Damaged, &r.Unreadable, &r.Partial, &r.NoBucket, &r.Loopback, &r.Steady, &r.Manual,
+	} {
 		f.Bool(flag)
 	}
 	for _, level := range [...]*uint32{&r.Level, &r.Format, &r.Logged, &r.Finishing} {
@@ -77,7 +79,8 @@ func shardFields[T any](f *codec.Fields, values *map[record.ShardID]T, value fun
 	codec.List(f, &ids, math.MaxInt32, func(f *codec.Fields, id *record.ShardID) {
 		codec.Uint(f, id)
 		v := (*values)[*id]
-		if value(f, &v); !f.Reading() {
+		value(f, &v)
+		if !f.Reading() {
 			return
 		}
 		if *values == nil {

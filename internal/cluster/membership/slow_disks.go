@@ -28,7 +28,8 @@ type writeSample struct {
 // add records the mean time of the writes since the last call, 0 if there were none.
 func (d *slowness) add(mean time.Duration, now time.Time) {
 	d.samples = slices.DeleteFunc(d.samples, func(s writeSample) bool { return now.Sub(s.at).Abs() >= writeWindow })
-	if d.sampledAt = now; mean > 0 {
+	d.sampledAt = now
+	if mean > 0 {
 		d.samples = append(d.samples, writeSample{now, mean})
 	}
 }

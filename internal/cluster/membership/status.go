@@ -140,7 +140,13 @@ type ShardStatus struct {
 }
 
 func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardStatus {
-	return ShardStatus{ID: id, Leader: leader, Voters: slices.Sorted(slices.Values(r.Voters)), Learners: slices.Sorted(slices.Values(r.Learners)), Joint: r.Joint}
+	return ShardStatus{
+		ID:       id,
+		Leader:   leader,
+		Voters:   slices.Sorted(slices.Values(r.Voters)),
+		Learners: slices.Sorted(slices.Values(r.Learners)),
+		Joint:    r.Joint,
+	}
 }
 
 // Status returns the cluster as this node knows it.
@@ -253,7 +259,8 @@ func (s *Status) countShard(shard *ShardStatus) {
 		if n == nil {
 			continue
 		}
-		if n.Keeps++; id == shard.Leader {
+		n.Keeps++
+		if id == shard.Leader {
 			n.Leads++
 		}
 		if n.State.counts() && !shard.creating && !shard.createdLately && slices.Contains(shard.Lagging, id) {

@@ -37,12 +37,14 @@ func (m *Manager) watchNodes(s *member.Snapshot) {
 			silent[id] = since
 		}
 	}
-	if w.silentSince = silent; w.exited == nil {
+	w.silentSince = silent
+	if w.exited == nil {
 		w.exited, w.rests = map[record.NodeID]time.Time{}, map[record.ShardID]rest{}
 	}
 	for _, id := range m.broker.Shards() {
 		p := s.Placement(id)
-		if w.rests[id] = w.rests[id].note(id, p, now); p.Move.From != 0 {
+		w.rests[id] = w.rests[id].note(id, p, now)
+		if p.Move.From != 0 {
 			w.exited[p.Move.From] = now
 		}
 	}

@@ -87,7 +87,8 @@ func (p *Peers) remembers(v *inboundConn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	h := v.hello
-	if v.past = p.pasts[h.from]; v.past == nil {
+	v.past = p.pasts[h.from]
+	if v.past == nil {
 		v.past = &past{}
 		p.pasts[h.from] = v.past
 	}

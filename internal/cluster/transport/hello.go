@@ -105,7 +105,8 @@ func parseHello(b []byte) (*hello, error) {
 	for i := range h.cluster {
 		h.cluster[i] = r.Byte()
 	}
-	if h.class = class(r.Byte()); h.class >= classes {
+	h.class = class(r.Byte())
+	if h.class >= classes {
 		r.Fail("a connection of kind %d", h.class)
 	}
 	h.from, h.to = record.NodeID(r.Uvarint(math.MaxUint64)), record.NodeID(r.Uvarint(math.MaxUint64))

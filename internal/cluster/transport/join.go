@@ -193,7 +193,8 @@ func (p *Peers) admission(conn *tls.Conn) (*Admission, error) {
 	}
 	if len(r.Proof) > 0 {
 		want, err := prove(&state, p.o.Secret, "applicant")
-		if r.Vouched = err == nil && len(p.o.Secret) > 0 && hmac.Equal(want, r.Proof); !r.Vouched {
+		r.Vouched = err == nil && len(p.o.Secret) > 0 && hmac.Equal(want, r.Proof)
+		if !r.Vouched {
 			return nil, &Refusal{Reason: "it does not know the cluster's secret"}
 		}
 	}

@@ -95,7 +95,8 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 		count: self.Count, nonce: self.Nonce, session: session, address: self.Address, recovered: self.Recovered,
 	}
 	if err := greet(conn, &h); err != nil {
-		if other, _ := vouched(self.Authority, conn.ConnectionState().PeerCertificates); errors.Is(err, ErrRetired) && other.recovery != self.recovery {
+		other, _ := vouched(self.Authority, conn.ConnectionState().PeerCertificates)
+		if errors.Is(err, ErrRetired) && other.recovery != self.recovery {
 			err = fmt.Errorf("%w: node %d at %s belongs to a cluster that was recovered without this node; to keep this node's data instead, stop that cluster", err, l.to, address)
 		}
 		return nil, 0, errors.Join(err, conn.Close())

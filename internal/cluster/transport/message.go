@@ -84,7 +84,8 @@ func entrySize(b []byte) int {
 	}
 	end := 4 + int(binary.LittleEndian.Uint32(b))
 	r := codec.NewReader(b[4:end])
-	if r.Uvarint(math.MaxUint32); r.Byte() != messageRaft || raftpb.MessageType(r.Byte()) != raftpb.MsgApp {
+	r.Uvarint(math.MaxUint32)
+	if r.Byte() != messageRaft || raftpb.MessageType(r.Byte()) != raftpb.MsgApp {
 		return 0
 	}
 	has := r.Byte()
@@ -142,7 +143,9 @@ func appendRaft(dst []byte, m *raftpb.Message, history []byte) []byte {
 		has |= raftHistory
 	}
 	dst = append(dst, byte(m.GetType()), has)
-	for _, v := range [raftNumbers]uint64{m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetVote(), m.GetRejectHint()} {
+	for _, v := range [raftNumbers]uint64{
+		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetVote(), m.GetRejectHint(),
+	} {
 		dst = codec.AppendUvarint(dst, v)
 	}
 	if m.Context != nil {

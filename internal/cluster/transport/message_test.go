@@ -43,7 +43,19 @@ func samples() []replica.Message {
 		}},
 		{Group: 5, Snapshot: &replica.SnapshotMessage{
 			Kind: replica.SendData, From: 3, Range: replica.Range{Partition: 9, From: 3, Next: 8}, Body: []byte("batches"), Sum: 1 << 31,
-			Runs: []store.Run{{Partition: 9, Priority: 1, Flags: 2, Epoch: 4, Base: 3, Last: 7, LogTime: 11, MaxTimestamp: -1, FirstID: record.EntryID{Time: 5, Seq: 6}, Pos: 0, Len: 7}},
+			Runs: []store.Run{{
+				Partition:    9,
+				Priority:     1,
+				Flags:        2,
+				Epoch:        4,
+				Base:         3,
+				Last:         7,
+				LogTime:      11,
+				MaxTimestamp: -1,
+				FirstID:      record.EntryID{Time: 5, Seq: 6},
+				Pos:          0,
+				Len:          7,
+			}},
 		}},
 	}
 }
@@ -70,7 +82,8 @@ func TestMessagesAreReadBack(t *testing.T) {
 		if m.Raft != nil && m.Raft.Snapshot != nil && !proto.Equal(m.Raft.Snapshot, got.Raft.Snapshot) {
 			t.Errorf("message %d: %v, not %v", i, got.Raft.Snapshot, m.Raft.Snapshot)
 		}
-		if m.Raft != nil && (got.Raft.GetTo() != m.Raft.GetTo() || got.Raft.GetTerm() != m.Raft.GetTerm() || len(got.Raft.Entries) != len(m.Raft.Entries)) {
+		if m.Raft != nil &&
+			(got.Raft.GetTo() != m.Raft.GetTo() || got.Raft.GetTerm() != m.Raft.GetTerm() || len(got.Raft.Entries) != len(m.Raft.Entries)) {
 			t.Errorf("message %d: %v, not %v", i, got.Raft, m.Raft)
 		}
 	}
@@ -129,7 +142,8 @@ func TestStreamsTakeTurns(t *testing.T) {
 	var written bytes.Buffer
 	for !q.empty() {
 		var out output
-		if q.fill(&out); out.writeTo(&written) != nil {
+		q.fill(&out)
+		if out.writeTo(&written) != nil {
 			t.Fatal("a buffer failed")
 		}
 	}
@@ -192,7 +206,8 @@ func TestLargeEntriesArePooled(t *testing.T) {
 		m := samples()[1]
 		m.Group, m.Raft.Entries = record.ShardID(i), m.Raft.Entries[:1]
 		m.Raft.Entries[0].Data = bytes.Repeat([]byte{byte(i + 1)}, size)
-		if sent[m.Group] = encoded(&m); size <= replica.MaxBuffer {
+		sent[m.Group] = encoded(&m)
+		if size <= replica.MaxBuffer {
 			m.Buffer = replica.NewBuffer(size)
 			m.Raft.Entries[0].Data = append(m.Buffer.B[:0], m.Raft.Entries[0].Data...)
 			buffers = append(buffers, m.Buffer)
@@ -201,7 +216,8 @@ func TestLargeEntriesArePooled(t *testing.T) {
 	}
 	var written bytes.Buffer
 	for out := new(output); !q.empty(); out.reset() {
-		if q.fill(out); out.writeTo(&written) != nil {
+		q.fill(out)
+		if out.writeTo(&written) != nil {
 			t.Fatal("a buffer failed")
 		}
 	}

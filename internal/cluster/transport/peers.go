@@ -138,7 +138,14 @@ type peer struct {
 
 // New returns a Peers that knows no other nodes.
 func New(o Options) *Peers {
-	p := &Peers{o: o, pingTimeout: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*remoteProcess{}, pasts: map[record.NodeID]*past{}, complaints: map[string]time.Time{}}
+	p := &Peers{
+		o:           o,
+		pingTimeout: answerTime,
+		addresses:   map[record.NodeID]string{},
+		incoming:    map[record.NodeID]*remoteProcess{},
+		pasts:       map[record.NodeID]*past{},
+		complaints:  map[string]time.Time{},
+	}
 	p.outsiders, p.silence.began = map[Outsider]time.Time{}, time.Now()
 	p.screen = mismatch.NewScreen(mismatch.Peer, o.Logger)
 	p.ctx, p.end = context.WithCancel(context.Background())
@@ -229,7 +236,8 @@ func (p *Peers) Send(to record.NodeID, m replica.Message) {
 // current session, and fails if there is none. The caller must not change body afterwards.
 func (p *Peers) Work(to record.NodeID, session uint64, stream uint32, body []byte) bool {
 	n := (*atomicptr.Load(&p.known))[to]
-	return n != nil && len(body) > 0 && n.contact.up.Load() && n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
+	return n != nil && len(body) > 0 && n.contact.up.Load() &&
+		n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
 }
 
 func classOf(m *replica.Message) class {

@@ -100,7 +100,11 @@ func (n *node) Admit(_ context.Context, r *Request) (*Admission, error) { return
 func (w *testCluster) start(id record.NodeID, nonce uint64) *node {
 	w.t.Helper()
 	n := &node{
-		id: id, heard: make(chan heard, 1024), linked: make(chan uint64, 16), unreachable: make(chan record.NodeID, 16), refused: make(chan error, 16),
+		id:          id,
+		heard:       make(chan heard, 1024),
+		linked:      make(chan uint64, 16),
+		unreachable: make(chan record.NodeID, 16),
+		refused:     make(chan error, 16),
 	}
 	n.Peers = New(Options{
 		Logger: slog.New(slog.DiscardHandler), Host: n, Worker: n, Gate: n, Members: w.members.Load, Level: 1, Secret: []byte("what all know"),
@@ -124,7 +128,15 @@ func (w *testCluster) start(id record.NodeID, nonce uint64) *node {
 		w.t.Fatal(err)
 	}
 	n.address = l.Addr().String()
-	n.self = Self{Cluster: w.cluster, Node: id, Key: key, Certificate: certificate, Authority: w.authority.Certificate, Nonce: nonce, Address: n.address}
+	n.self = Self{
+		Cluster:     w.cluster,
+		Node:        id,
+		Key:         key,
+		Certificate: certificate,
+		Authority:   w.authority.Certificate,
+		Nonce:       nonce,
+		Address:     n.address,
+	}
 	if err := n.Become(n.self); err != nil {
 		w.t.Fatal(err)
 	}
@@ -261,7 +273,12 @@ func TestAProcessReplacesItsPredecessor(t *testing.T) {
 func TestJoin(t *testing.T) {
 	w := newTestCluster(t, "town")
 	a := w.start(1, 1)
-	token := &Token{Cluster: w.cluster, Authority: sha256.Sum256(w.authority.Certificate), Secret: [32]byte{1, 2, 3}, Addresses: []string{a.address}}
+	token := &Token{
+		Cluster:   w.cluster,
+		Authority: sha256.Sum256(w.authority.Certificate),
+		Secret:    [32]byte{1, 2, 3},
+		Addresses: []string{a.address},
+	}
 	a.admit = func(r *Request) (*Admission, error) {
 		if !r.Vouched && string(r.Secret) != string(token.Secret[:]) {
 			return nil, &Refusal{Reason: "no"}

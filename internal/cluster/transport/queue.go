@@ -127,7 +127,8 @@ func (q *queue) fill(dst *output) {
 	for len(q.turns) > 0 && dst.size() < maxFrame {
 		s := q.turns[0]
 		q.turns = append(q.turns[:0], q.turns[1:]...)
-		if q.frame(dst, s); s.first < len(s.waiting) {
+		q.frame(dst, s)
+		if s.first < len(s.waiting) {
 			q.turns = append(q.turns, s)
 			continue
 		}
@@ -149,7 +150,8 @@ func (q *queue) frame(dst *output, s *stream) {
 		}
 	}
 	n, kind := min(s.left, maxFrame), byte(frameEnd)
-	if s.left -= n; s.left > 0 {
+	s.left -= n
+	if s.left > 0 {
 		kind = frameMore
 	}
 	dst.small = codec.AppendUvarint(codec.AppendUvarint(append(dst.small, kind), s.id), uint(n))

@@ -87,7 +87,8 @@ func (r *reader) frame(kind byte, id uint32, n int) (whole incoming, err error) 
 	if _, err := io.ReadFull(r.in, into); err != nil {
 		return whole, err
 	}
-	if m.size += n; kind == frameMore {
+	m.size += n
+	if kind == frameMore {
 		r.partial[id] = m
 		return whole, nil
 	}
@@ -133,7 +134,8 @@ func readNumber(r io.ByteReader, limit uint64) (v uint64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if v |= uint64(b&0x7f) << shift; b < 0x80 {
+		v |= uint64(b&0x7f) << shift
+		if b < 0x80 {
 			if v > limit {
 				break
 			}

@@ -76,7 +76,8 @@ func (t *transfer) try(fd uintptr) bool {
 	for {
 		// The kernel uses t.b only during the call.
 		n, _, errno := syscall.RawSyscall(t.trap, fd, uintptr(unsafe.Pointer(&t.b[0])), uintptr(len(t.b)))
-		if t.n, t.errno = int(n), errno; errno != syscall.EINTR {
+		t.n, t.errno = int(n), errno
+		if errno != syscall.EINTR {
 			return errno != syscall.EAGAIN
 		}
 	}

@@ -77,7 +77,8 @@ func (c *Coder) LongLong(v *uint64) {
 // ShortString is a string of at most 255 bytes, which must be UTF-8 in a method.
 // A longer one is cut when written.
 func (c *Coder) ShortString(v *[]byte) {
-	if c.ShortBytes(v); !c.writing && !ascii(*v) && !utf8.Valid(*v) {
+	c.ShortBytes(v)
+	if !c.writing && !ascii(*v) && !utf8.Valid(*v) {
 		c.bad = true
 	}
 }
@@ -139,10 +140,12 @@ type FieldTable interface {
 // Table is a field table, which must be valid when read.
 func Table[T FieldTable](c *Coder, v *T) {
 	b := []byte(*v)
-	if c.LongString(&b); c.writing {
+	c.LongString(&b)
+	if c.writing {
 		return
 	}
-	if *v = T(b); !(*v).Valid() {
+	*v = T(b)
+	if !(*v).Valid() {
 		c.bad = true
 	}
 }

@@ -38,7 +38,13 @@ func TestProperties(t *testing.T) {
 
 func TestOverlay(t *testing.T) {
 	p := Properties[table]{Flags: HasHeaders | HasPriority | HasType, Headers: table("old"), Priority: 1, Type: []byte("kept")}
-	p.Overlay(&Properties[table]{Flags: HasHeaders | HasPriority | HasTimestamp, Headers: table("new"), Priority: 2, Timestamp: 3, Type: []byte("unset")})
+	p.Overlay(&Properties[table]{
+		Flags:     HasHeaders | HasPriority | HasTimestamp,
+		Headers:   table("new"),
+		Priority:  2,
+		Timestamp: 3,
+		Type:      []byte("unset"),
+	})
 	want := Properties[table]{
 		Flags: HasHeaders | HasPriority | HasType | HasTimestamp, Headers: table("new"), Priority: 2, Timestamp: 3, Type: []byte("kept"),
 	}

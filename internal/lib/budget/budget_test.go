@@ -73,11 +73,13 @@ func TestSmallRequestsAndAnswersPassAQueue(t *testing.T) {
 		if ended(pipelined) {
 			t.Fatal("a request beyond the allowance overtook the queue")
 		}
-		if c.request.Release(); !ended(pipelined) || ended(large) {
+		c.request.Release()
+		if !ended(pipelined) || ended(large) {
 			t.Fatal("a request must stop waiting once it fits the allowance")
 		}
 		other.request.Release()
-		if holder.request.Release(); !ended(large) {
+		holder.request.Release()
+		if !ended(large) {
 			t.Error("released memory did not reach the queue")
 		}
 	})
@@ -98,7 +100,8 @@ func TestOldestAndNewestTakeTurns(t *testing.T) {
 			synctest.Wait()
 		}
 		holder.request.Release()
-		if synctest.Wait(); !slices.Equal(order, []int{0, 4, 1, 3, 2}) {
+		synctest.Wait()
+		if !slices.Equal(order, []int{0, 4, 1, 3, 2}) {
 			t.Errorf("admitted in the order %v", order)
 		}
 	})
@@ -270,7 +273,8 @@ func TestTheWaitOfAClosedConnectionEnds(t *testing.T) {
 		c.Requests.CloseIfGone(gone.Load)
 		open().request.Try(10 * mib)
 		result := await(&c.request, mib)
-		if <-time.After(3 * goneInterval); ended(result) {
+		<-time.After(3 * goneInterval)
+		if ended(result) {
 			t.Fatal("the wait of an open connection has ended")
 		}
 		gone.Store(true)
@@ -328,7 +332,8 @@ func TestModestRequestsDoNotStarveALargeOne(t *testing.T) {
 		synctest.Wait()
 		c := open()
 		large := await(&c.request, 30*mib)
-		if <-time.After(2 * time.Second); !ended(large) {
+		<-time.After(2 * time.Second)
+		if !ended(large) {
 			t.Error("the large request still waits")
 		}
 		stop.Store(true)

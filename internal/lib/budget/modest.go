@@ -27,7 +27,8 @@ func (p *pool) surveyLocked() (passed, largest int64) {
 	for _, a := range p.holders {
 		held := a.held.Load()
 		largest = max(largest, pooled(held))
-		if a.passed = a.passed && pooled(held) > 0 && p.modest(held); a.passed && len(a.waiters) == 0 {
+		a.passed = a.passed && pooled(held) > 0 && p.modest(held)
+		if a.passed && len(a.waiters) == 0 {
 			passed += pooled(held)
 		}
 	}

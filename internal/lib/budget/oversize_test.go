@@ -16,10 +16,12 @@ func TestOversizeRequestsAndAnswersTakeTurns(t *testing.T) {
 		if ended(nextRequest) || ended(nextAnswer) {
 			t.Fatal("two oversize reservations were admitted together")
 		}
-		if first.request.Release(); !ended(nextAnswer) || ended(nextRequest) {
+		first.request.Release()
+		if !ended(nextAnswer) || ended(nextRequest) {
 			t.Fatal("the answer must follow the first request, alone")
 		}
-		if answer.Release(); !ended(nextRequest) {
+		answer.Release()
+		if !ended(nextRequest) {
 			t.Fatal("the second request must follow the answer")
 		}
 		if !ended(await(&answer, 20*mib)) {
@@ -46,13 +48,15 @@ func TestAnOversizeHolderDoesNotExcludeForever(t *testing.T) {
 		parked, blocked, answer := open(), open(), open().Answers.NewReservation()
 		await(&parked.request, huge)
 		parked.Requests.Park()
-		if <-await(&answer, huge); !parked.Requests.Closed() {
+		<-await(&answer, huge)
+		if !parked.Requests.Closed() {
 			t.Error("the answer was admitted beside a parked request")
 		}
 		answer.Release()
 		await(&blocked.request, huge)
 		start := time.Now()
-		if <-await(&answer, huge); blocked.Requests.Closed() || time.Since(start) < stuckTime-sweepInterval {
+		<-await(&answer, huge)
+		if blocked.Requests.Closed() || time.Since(start) < stuckTime-sweepInterval {
 			t.Error("a request that waits for the server must stay, and exclude answers for stuckTime")
 		}
 	})

@@ -72,7 +72,8 @@ func (p *pool) await(a *Account, has, wants int64) error {
 	if pooled(has) > 0 {
 		w.in = &p.growing
 	}
-	if w.oversize = w.total() > p.limit.Load(); w.oversize {
+	w.oversize = w.total() > p.limit.Load()
+	if w.oversize {
 		p.oversizeWaiters.Add(1)
 	}
 	p.mu.Lock()
@@ -80,7 +81,8 @@ func (p *pool) await(a *Account, has, wants int64) error {
 	a.waiters = append(a.waiters, w)
 	a.waits.Add(1)
 	p.waiting.Add(1)
-	if p.admitLocked(a); w.in != nil {
+	p.admitLocked(a)
+	if w.in != nil {
 		p.waits++
 	}
 	p.mu.Unlock()
@@ -166,7 +168,8 @@ func (p *pool) nextLocked() (next *waiter, pinned int64) {
 	rival := p.rivalLocked()
 	for e := p.growing.Front(); e != nil; e = e.Next() {
 		w := e.Value.(*waiter)
-		if pinned += w.pinned(); !p.excluded(w, rival) && (next == nil || w.has > next.has) {
+		pinned += w.pinned()
+		if !p.excluded(w, rival) && (next == nil || w.has > next.has) {
 			next = w
 		}
 	}

@@ -40,7 +40,8 @@ func (s *stallState) sample(held int64, contended bool) {
 		s.restart()
 		return
 	}
-	if s.stuck += sweepInterval; transfers || parked {
+	s.stuck += sweepInterval
+	if transfers || parked {
 		s.stuck = 0
 	}
 	if transfers || contended && parked {
@@ -120,7 +121,8 @@ func (p *pool) sweep() {
 			a.passed = false
 			return true
 		}
-		if s.sample(held, contended); s.awaitsClient() && (s.stalled > patience || urgent && s.silent > minStallTime) {
+		s.sample(held, contended)
+		if s.awaitsClient() && (s.stalled > patience || urgent && s.silent > minStallTime) {
 			p.disconnects++
 			go p.disconnect(a.client, held)
 			return true
@@ -128,7 +130,8 @@ func (p *pool) sweep() {
 		s.watched.Store(true)
 		return false
 	})
-	if p.sweeping = len(p.holders) > 0; p.sweeping {
+	p.sweeping = len(p.holders) > 0
+	if p.sweeping {
 		time.AfterFunc(sweepInterval, p.sweep)
 	}
 	p.admitOtherLocked()

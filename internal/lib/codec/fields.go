@@ -98,8 +98,10 @@ func List[T any](f *Fields, list *[]T, max int, element func(*Fields, *T)) {
 // Optional is a Bool that says whether the pointer is set, and then its value.
 func Optional[T any](f *Fields, v **T, value func(*Fields, *T)) {
 	set := *v != nil
-	if f.Bool(&set); f.in != nil {
-		if *v = nil; set {
+	f.Bool(&set)
+	if f.in != nil {
+		*v = nil
+		if set {
 			*v = new(T)
 		}
 	}

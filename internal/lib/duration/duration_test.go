@@ -16,7 +16,9 @@ func TestParse(t *testing.T) {
 			t.Errorf("%s is %v, %v; want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "7", "d", ".d", "1.2.3d", "7 d", "7days", "7ds", "1d2", "1d-1h", "1d1d", "1h1d", "106752d", "106751d24h"} {
+	for _, text := range []string{
+		"", "7", "d", ".d", "1.2.3d", "7 d", "7days", "7ds", "1d2", "1d-1h", "1d1d", "1h1d", "106752d", "106751d24h",
+	} {
 		if got, err := Parse(text); err == nil || !strings.Contains(err.Error(), `"`+text+`" is not a duration`) {
 			t.Errorf("%q is %v, %v", text, got, err)
 		}

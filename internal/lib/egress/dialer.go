@@ -124,7 +124,8 @@ func onThisMachine(ip netip.Addr) bool {
 
 // plain returns the address without its zone, and as IPv4 if it only wraps an IPv4 address.
 func plain(ip netip.Addr) netip.Addr {
-	if ip = ip.WithZone("").Unmap(); nat64.Contains(ip) {
+	ip = ip.WithZone("").Unmap()
+	if nat64.Contains(ip) {
 		all := ip.As16()
 		return netip.AddrFrom4([4]byte(all[12:]))
 	}

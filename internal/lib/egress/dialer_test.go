@@ -72,7 +72,12 @@ func TestDial(t *testing.T) {
 
 	own := Dialer{Listeners: func() []Listener { return []Listener{{l.Addr().String(), true}} }}
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	for _, to := range [][2]string{{"tcp", l.Addr().String()}, {"tcp4", "localhost:" + port}, {"tcp4", ":" + port}, {"unix", t.TempDir() + "/socket"}} {
+	for _, to := range [][2]string{
+		{"tcp", l.Addr().String()},
+		{"tcp4", "localhost:" + port},
+		{"tcp4", ":" + port},
+		{"unix", t.TempDir() + "/socket"},
+	} {
 		if _, err := own.DialContext(t.Context(), to[0], to[1]); !errors.Is(err, ErrRefused) {
 			t.Errorf("dialling %v: %v", to, err)
 		}

@@ -32,8 +32,11 @@ func (d *Dialer) Through(proxy *url.URL) func(ctx context.Context, network, addr
 			var tunnel net.Conn
 			if at, _ := conn.RemoteAddr().(*net.TCPAddr); loopback && (at == nil || !at.IP.IsLoopback()) {
 				err = fmt.Errorf("%w: %s would be the proxy's own machine", ErrRefused, address)
-			} else if tunnel, err = openTunnel(ctx, conn, proxy, target); err == nil {
-				return tunnel, nil
+			} else {
+				tunnel, err = openTunnel(ctx, conn, proxy, target)
+				if err == nil {
+					return tunnel, nil
+				}
 			}
 			_ = conn.Close() // err says what has failed
 		}
@@ -81,7 +84,8 @@ func openTunnel(ctx context.Context, conn net.Conn, proxy *url.URL, target strin
 	if err := request.Write(tunnel); err != nil {
 		return nil, fmt.Errorf("writing to the proxy: %w", err)
 	}
-	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(tunnel, maxProxyAnswerBytes)), request) //nolint:bodyclose // the body is the tunnel
+	//nolint:bodyclose // the body is the tunnel
+	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(tunnel, maxProxyAnswerBytes)), request)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading the proxy's answer: %w", errors.Join(ctx.Err(), err))

@@ -15,7 +15,8 @@ import (
 func TestThrough(t *testing.T) {
 	asked := make(chan string, 8)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if asked <- r.Method + " " + r.Host; r.Header.Get("Proxy-Authorization") != "Basic dTpw" {
+		asked <- r.Method + " " + r.Host
+		if r.Header.Get("Proxy-Authorization") != "Basic dTpw" {
 			w.WriteHeader(http.StatusProxyAuthRequired)
 			return
 		}
@@ -49,7 +50,8 @@ func TestThrough(t *testing.T) {
 			got += <-asked
 		}
 		works := err == nil && slices.Equal(echo, []byte("hi"))
-		if got != c.want || works != (c.problem == "") || err != nil && !strings.Contains(err.Error(), c.problem) || errors.Is(err, ErrRefused) != (c.want == "") {
+		if got != c.want || works != (c.problem == "") ||
+			err != nil && !strings.Contains(err.Error(), c.problem) || errors.Is(err, ErrRefused) != (c.want == "") {
 			t.Errorf("%+v: the proxy got %q: %v", c, got, err)
 		}
 	}

@@ -114,7 +114,8 @@ func compileExcluded(operand *value) (t test, err error) {
 	pattern := ""
 	if operand.kind == object && len(operand.items) == 1 {
 		operand = &operand.items[0]
-		if pattern = operand.name; !slices.Contains([]string{"prefix", "suffix", "equals-ignore-case", "wildcard"}, pattern) {
+		pattern = operand.name
+		if !slices.Contains([]string{"prefix", "suffix", "equals-ignore-case", "wildcard"}, pattern) {
 			return t, invalid("Unsupported anything-but pattern: %.100s", pattern)
 		}
 	}

@@ -58,7 +58,8 @@ func (m *Message) members(scope Scope) (members, bool) {
 	case cache.done:
 	case scope == Body:
 		body, err := parse(m.Body)
-		if cache.valid = err == nil && body.kind == object; cache.valid {
+		cache.valid = err == nil && body.kind == object
+		if cache.valid {
 			cache.members = cache.members.with(body.items).sorted()
 		}
 	default:
@@ -115,7 +116,8 @@ func (c *condition) matches(b *budget, list *scalarList) bool {
 	if list == nil || c.absent && !list.present {
 		return c.absent
 	}
-	if list.tests += c.values; list.tests > fewTests && len(list.items) > fewScalars {
+	list.tests += c.values
+	if list.tests > fewTests && len(list.items) > fewScalars {
 		if list.index == nil {
 			list.index = newIndex(b, list.items)
 		}
@@ -137,7 +139,8 @@ func (k *key) matchesAny(b *budget, list *objectList) bool {
 		return k.matchesObject(b, list.items[0])
 	}
 	best := candidates{count: math.MaxInt}
-	if list.tests += k.tests; list.tests > fewTests {
+	list.tests += k.tests
+	if list.tests > fewTests {
 		list.narrow(b, k, list.columns(b), &best)
 	}
 	switch {

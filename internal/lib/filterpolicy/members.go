@@ -74,7 +74,8 @@ func (o members) below(name string) members {
 // scalars returns the scalars under a name, or nil if no member has it.
 func (o members) scalars(b *budget, name string) *scalarList {
 	b.spend(stepsToFind, len(name))
-	if o = o.named(name); len(o) == 0 {
+	o = o.named(name)
+	if len(o) == 0 {
 		return nil
 	}
 	if o[0].scalars == nil {
@@ -97,7 +98,8 @@ func (o members) nested(b *budget, name string) *objectList {
 	b.spend(stepsToFind, len(name))
 	first := o.named(name)
 	if len(first) == 0 {
-		if first = o.below(name); len(first) == 0 {
+		first = o.below(name)
+		if len(first) == 0 {
 			return missingObject
 		}
 	}
@@ -138,7 +140,8 @@ func (o members) lacks(b *budget, path []string) bool {
 
 // eachItem calls f for v or, if v is an array, for its items at any depth.
 func (v *value) eachItem(b *budget, f func(*value)) {
-	if b.spend(1, 0); v.kind != array {
+	b.spend(1, 0)
+	if v.kind != array {
 		f(v)
 		return
 	}

@@ -28,7 +28,8 @@ func TestAgreesWithNaiveEvaluator(t *testing.T) {
 					continue
 				}
 				want := slices.ContainsFunc(p.alternatives, func(k *key) bool { return k.scansObject(parsed.items) })
-				if outcomes[want]++; matches(t, p, m) != want {
+				outcomes[want]++
+				if matches(t, p, m) != want {
 					t.Fatalf("seed %d, scope %d: %s on %s: want %v", seed, scope, policy, body, want)
 				}
 			}
@@ -60,7 +61,8 @@ func (g generator) address() string {
 }
 
 func (g generator) scalar() string {
-	return g.pick(`"`+g.word()+`"`, `"`+g.word()+`"`, `"`+g.address()+`"`, g.number(), g.pick("null", "true", "false", "1e999", "-1e999", "\"k\xff\""))
+	return g.pick(`"`+g.word()+`"`, `"`+g.word()+`"`, `"`+g.address()+`"`,
+		g.number(), g.pick("null", "true", "false", "1e999", "-1e999", "\"k\xff\""))
 }
 
 func (g generator) array(depth int) string {

@@ -36,7 +36,8 @@ func (o order) sortKey(s scalar) string {
 		address := parseAddress(s.text)
 		key = append(append(key, byte(address.BitLen())), address.AsSlice()...)
 	default:
-		if key = append(key, s.text...); o == bySuffix {
+		key = append(key, s.text...)
+		if o == bySuffix {
 			slices.Reverse(key[1:])
 		}
 	}

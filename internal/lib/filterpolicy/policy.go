@@ -132,8 +132,11 @@ func (c *compiler) member(v *value, path []string, level int) ([]alternative, er
 	}
 	if c.scope == Attributes {
 		path = []string{v.name}
-	} else if path = slices.Concat(path, strings.SplitN(v.name, ".", maxDepth+1)); len(path) > maxDepth {
-		return nil, invalid("a key can not be nested more than %d levels deep", maxDepth)
+	} else {
+		path = slices.Concat(path, strings.SplitN(v.name, ".", maxDepth+1))
+		if len(path) > maxDepth {
+			return nil, invalid("a key can not be nested more than %d levels deep", maxDepth)
+		}
 	}
 	switch {
 	case v.kind == object && c.scope == Attributes:
@@ -144,7 +147,8 @@ func (c *compiler) member(v *value, path []string, level int) ([]alternative, er
 		return nil, invalid("%.100q must be an object or an array", v.name)
 	}
 	if !slices.ContainsFunc(c.paths, func(other []string) bool { return slices.Equal(other, path) }) {
-		if c.paths = append(c.paths, path); len(c.paths) > maxKeys {
+		c.paths = append(c.paths, path)
+		if len(c.paths) > maxKeys {
 			return nil, invalid("Filter policy can not have more than %d keys", maxKeys)
 		}
 	}
@@ -170,7 +174,8 @@ func (c *compiler) or(v *value, path []string, level int) ([]alternative, error)
 		if err != nil {
 			return nil, err
 		}
-		if all = append(all, branch...); combinations(all) > maxCombinations {
+		all = append(all, branch...)
+		if combinations(all) > maxCombinations {
 			return nil, errComplex
 		}
 	}

@@ -40,7 +40,8 @@ func parse(data []byte) (value, error) {
 	if end < 0 {
 		return value{}, jsonscan.ErrorAt(end)
 	}
-	if _, end = jsonscan.Peek(data, end); end != len(data) {
+	_, end = jsonscan.Peek(data, end)
+	if end != len(data) {
 		return value{}, jsonscan.ErrSyntax
 	}
 	v, _ := parseValid(data, 0)

@@ -101,7 +101,8 @@ func (p *Pattern) markEdges(mask *[256]uint64, bit uint64, e element) {
 	case e == anyByte:
 		mask[0] |= bit
 	case e < anyByte:
-		if mask[e] |= bit; e < 255 {
+		mask[e] |= bit
+		if e < 255 {
 			mask[e+1] |= bit
 		}
 	default:

@@ -62,7 +62,8 @@ func (p *Pattern) match(name string) (ok bool, steps int) {
 	for _, x := range p.inner {
 		masks := p.masks[x.first/wordBits : x.last/wordBits+1]
 		read, found := search(masks, 1<<(x.first%wordBits), 1<<(x.last%wordBits), rest)
-		if steps += read * len(masks); !found {
+		steps += read * len(masks)
+		if !found {
 			return false, steps
 		}
 		rest = rest[read:]
@@ -87,7 +88,8 @@ func search(masks [][256]uint64, first, last uint64, text string) (read int, fou
 	if len(masks) == 1 {
 		mask, state := &masks[0], uint64(0)
 		for i := range len(text) {
-			if state = (state<<1 | first) & mask[text[i]]; state&last != 0 {
+			state = (state<<1 | first) & mask[text[i]]
+			if state&last != 0 {
 				return i + 1, true
 			}
 		}

@@ -47,7 +47,8 @@ func TestAgreesWithNaiveMatcher(t *testing.T) {
 	outcomes := map[bool]int{}
 	check := func(pattern, name string) {
 		want := naiveMatch(pattern, name)
-		if outcomes[want]++; Compile(pattern).Match(name) != want {
+		outcomes[want]++
+		if Compile(pattern).Match(name) != want {
 			t.Fatalf("%q against %q: want %v", pattern, name, want)
 		}
 	}

@@ -67,7 +67,8 @@ func PlainEnd(data []byte, pos int) int {
 // String scans the string whose opening quote is at pos, and reports whether it has escapes.
 func String(data []byte, pos int) (end int, escaped bool) {
 	for pos++; ; escaped = true {
-		switch pos = PlainEnd(data, pos); {
+		pos = PlainEnd(data, pos)
+		switch {
 		case pos < len(data) && data[pos] == '"':
 			return pos + 1, escaped
 		case pos+1 >= len(data) || data[pos] != '\\':
@@ -123,7 +124,8 @@ func unicodeEscape(text []byte) (r rune) {
 func AppendUnescaped(dst, content []byte) []byte {
 	for {
 		end := PlainEnd(content, 0)
-		if dst, content = append(dst, content[:end]...), content[end:]; len(content) == 0 {
+		dst, content = append(dst, content[:end]...), content[end:]
+		if len(content) == 0 {
 			return dst
 		}
 		if content[1] != 'u' {
@@ -164,7 +166,8 @@ func scanNumber(data []byte, pos int) int {
 		pos = scanDigits(data, pos+1)
 	}
 	if uint(pos) < uint(len(data)) && data[pos]|0x20 == 'e' {
-		if pos++; pos < len(data) && (data[pos] == '+' || data[pos] == '-') {
+		pos++
+		if pos < len(data) && (data[pos] == '+' || data[pos] == '-') {
 			pos++
 		}
 		pos = scanDigits(data, pos)
@@ -252,7 +255,8 @@ func Value(data []byte, pos, depth int) int {
 func AppendCompact(dst, text []byte) []byte {
 	for c, pos := Peek(text, 0); c != 0; c, pos = Peek(text, pos) {
 		start := pos
-		if pos++; c == '"' {
+		pos++
+		if c == '"' {
 			pos, _ = String(text, start)
 		}
 		dst = append(dst, text[start:pos]...)

@@ -62,7 +62,8 @@ func appendChanges(lines []Line, a, b []string) []Line {
 		for i, left := range slices.Backward(a) {
 			for j, right := range slices.Backward(b) {
 				at := i*width + j
-				if common[at] = max(common[at+width], common[at+1]); left == right {
+				common[at] = max(common[at+width], common[at+1])
+				if left == right {
 					common[at] = common[at+width+1] + 1
 				}
 			}

@@ -16,7 +16,14 @@ import (
 // handshakes cannot keep others out.
 func (s *Screen) HTTPS(l net.Listener) net.Listener {
 	ctx, cancel := context.WithCancel(context.Background())
-	h := &httpsListener{Listener: l, screen: s, accepted: make(chan accepted), slots: make(chan struct{}, maxHandshakes), closed: ctx.Done(), cancel: cancel}
+	h := &httpsListener{
+		Listener: l,
+		screen:   s,
+		accepted: make(chan accepted),
+		slots:    make(chan struct{}, maxHandshakes),
+		closed:   ctx.Done(),
+		cancel:   cancel,
+	}
 	h.start = sync.OnceFunc(func() { go h.run(ctx) })
 	return h
 }

@@ -45,7 +45,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		return c.Conn.Read(b)
 	}
 	n := copy(b, c.rest)
-	if c.rest = c.rest[n:]; len(c.rest) == 0 {
+	c.rest = c.rest[n:]
+	if len(c.rest) == 0 {
 		c.rest = nil
 	}
 	return n, nil

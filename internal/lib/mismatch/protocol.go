@@ -75,7 +75,8 @@ func identify(head []byte) Protocol {
 	case tlsHandshake:
 		return identifyHello(head)
 	}
-	switch head = head[:min(len(head), patternBytes)]; {
+	head = head[:min(len(head), patternBytes)]
+	switch {
 	case len(head) >= len(amqpHeader) && bytes.HasPrefix(head, []byte("AMQP")):
 		return identifyAMQP(head)
 	case httpRequest.Match(head):

@@ -32,7 +32,8 @@ func (s *Screen) foreign(head []byte) (spoken Protocol, ok bool) {
 	if len(head) == 0 {
 		return unknown, false
 	}
-	if spoken = identify(head); s.served == TLS || s.served == Peer {
+	spoken = identify(head)
+	if s.served == TLS || s.served == Peer {
 		return spoken, head[0] != tlsHandshake
 	}
 	return spoken, spoken != unknown && spoken != s.served && !(isHTTP(spoken) && isHTTP(s.served))
@@ -79,7 +80,8 @@ func (s *Screen) Report(client string, spoken Protocol) {
 	switch count := s.count(sighting{host, spoken}, time.Now()); {
 	case count == 0:
 	case count <= maxLogged:
-		s.log.Warn("refusing a client that speaks another protocol", "client", client, "spoke", string(spoken), "expected", string(s.served), "advice", s.advise(spoken))
+		s.log.Warn("refusing a client that speaks another protocol",
+			"client", client, "spoke", string(spoken), "expected", string(s.served), "advice", s.advise(spoken))
 	default:
 		s.log.Warn("more clients speak another protocol; they are not logged for a while", "expected", string(s.served), "at most", logPeriod)
 	}

@@ -128,7 +128,8 @@ func TestAScannerCannotFloodTheLog(t *testing.T) {
 	for i := range 1000 {
 		screen.Report(fmt.Sprintf("[2001:db8::%x]:1", i), HTTP)
 	}
-	if got := log.String(); strings.Count(got, "\n") != maxLogged+1 || strings.Count(got, "more clients") != 1 || len(screen.logged) != maxLogged+1 {
+	got := log.String()
+	if strings.Count(got, "\n") != maxLogged+1 || strings.Count(got, "more clients") != 1 || len(screen.logged) != maxLogged+1 {
 		t.Errorf("%d hosts are remembered, and the log has\n%s", len(screen.logged), got)
 	}
 	if n := screen.count(sighting{"2001:db8::1", HTTP}, time.Now().Add(logPeriod)); n != 1 {

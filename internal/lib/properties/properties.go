@@ -89,7 +89,8 @@ func Decode(content []byte) (string, error) {
 	number := 0
 	for line := range strings.Lines(text) {
 		// Guessing a legacy encoding could change a password or a table's name.
-		if number++; strings.Contains(line, "\x00") || !utf8.ValidString(line) {
+		number++
+		if strings.Contains(line, "\x00") || !utf8.ValidString(line) {
 			return "", atLine(number, errors.New("the text is not UTF-8: save the file in that encoding"))
 		}
 	}

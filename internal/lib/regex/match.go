@@ -37,7 +37,8 @@ func (m *matcher) reaches(p *program, first, last, end int) bool {
 		pos -= max(size, 1)
 	}
 	for len(todo) > 0 {
-		if m.steps--; m.steps <= 0 {
+		m.steps--
+		if m.steps <= 0 {
 			return false
 		}
 		s := todo[len(todo)-1]

@@ -52,7 +52,9 @@ func TestMatch(t *testing.T) {
 }
 
 func TestInvalid(t *testing.T) {
-	for _, text := range []string{`(`, `(?!a`, `(?!(a)`, `(?!*)`, `(a)\1`, `[a`, `a\`, `(?!a)` + string(mark), strings.Repeat("(?!", 9) + strings.Repeat(")", 9)} {
+	for _, text := range []string{
+		`(`, `(?!a`, `(?!(a)`, `(?!*)`, `(a)\1`, `[a`, `a\`, `(?!a)` + string(mark), strings.Repeat("(?!", 9) + strings.Repeat(")", 9),
+	} {
 		if _, err := Compile(text); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", text, err)
 		}

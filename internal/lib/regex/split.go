@@ -55,7 +55,8 @@ func lookAt(text string, i int, flags string, depth int) (l look, end int, err e
 			continue
 		}
 		begin := i + len(kind.begin)
-		if end = closing(text, begin); end < 0 {
+		end = closing(text, begin)
+		if end < 0 {
 			return l, 0, fmt.Errorf("%w: missing closing )", ErrInvalid)
 		}
 		if depth == maxDepth {
@@ -82,7 +83,8 @@ func closing(text string, i int) int {
 		case '(':
 			open++
 		case ')':
-			if open--; open == 0 {
+			open--
+			if open == 0 {
 				return i
 			}
 		}

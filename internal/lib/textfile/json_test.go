@@ -90,7 +90,11 @@ func TestStreams(t *testing.T) {
 func TestStreamOfEachEncoding(t *testing.T) {
 	const text = "{\"name\":\"Grüße\"} {\"name\":\"水\"}\r\n\r\n{\"name\":\"👋\"}\r\n"
 	for _, in := range []string{text, "\xef\xbb\xbf" + text, wideText(binary.BigEndian, text), strings.ReplaceAll(text, "\r\n", "\r")} {
-		for _, r := range []io.Reader{strings.NewReader(in), iotest.OneByteReader(strings.NewReader(in)), iotest.DataErrReader(strings.NewReader(in))} {
+		for _, r := range []io.Reader{
+			strings.NewReader(in),
+			iotest.OneByteReader(strings.NewReader(in)),
+			iotest.DataErrReader(strings.NewReader(in)),
+		} {
 			var names []string
 			s := NewJSONStream(r)
 			var err error

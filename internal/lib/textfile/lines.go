@@ -61,7 +61,8 @@ func (t *textReader) Read(p []byte) (kept int, err error) {
 		}
 		for _, c := range p[:n] {
 			skip := t.afterCR && c == '\n'
-			if t.afterCR = c == '\r'; t.afterCR {
+			t.afterCR = c == '\r'
+			if t.afterCR {
 				c = '\n'
 			}
 			if !skip {

@@ -77,7 +77,8 @@ func (o *Operator) Tokens() ([]apitypes.Token, error) {
 func (o *Operator) CreateToken(ctx context.Context, n apitypes.NewToken) (apitypes.Token, error) {
 	t := access.Token{ID: rand.Text()[:tokenIDLength], User: n.User, Note: n.Note, Created: time.Now().UnixMilli()}
 	if !n.Expires.IsZero() {
-		if t.Expires = n.Expires.UnixMilli(); t.Expires <= t.Created {
+		t.Expires = n.Expires.UnixMilli()
+		if t.Expires <= t.Created {
 			return apitypes.Token{}, ops.Errorf(ops.Invalid, "expires must be in the future")
 		}
 	}

@@ -56,7 +56,8 @@ func (o *Operator) missingPublishes(r access.Rule) (warnings []string) {
 	meta, who := o.broker.Metadata, access.Principal{Name: r.Principal, Host: access.CanonicalHost(r.Host)}
 	for x := range meta.Exchanges(metadata.DefaultTenant) {
 		exchange := access.Resource{Type: access.Exchange, Name: x.Name}
-		if route.Reserved(x.Name) || !r.Covers(x.Name) || meta.Denies(who, access.Produce, exchange) || meta.AuthorizeUser(who, access.Produce, exchange) == nil {
+		if route.Reserved(x.Name) || !r.Covers(x.Name) || meta.Denies(who, access.Produce, exchange) ||
+			meta.AuthorizeUser(who, access.Produce, exchange) == nil {
 			continue
 		}
 		what := "exchange"

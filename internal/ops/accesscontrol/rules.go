@@ -88,8 +88,13 @@ func readRules(list []apitypes.Rule) (rules []access.Rule, err error) {
 
 // ruleResources maps the API's resource names to types.
 var ruleResources = map[string]access.Type{
-	"topic": access.Topic, "exchange": access.Exchange, "group": access.Group, "transactional-id": access.TransactionalID, "cluster": access.Cluster,
-	"delegation-token": access.DelegationToken, "user": access.KafkaUser,
+	"topic":            access.Topic,
+	"exchange":         access.Exchange,
+	"group":            access.Group,
+	"transactional-id": access.TransactionalID,
+	"cluster":          access.Cluster,
+	"delegation-token": access.DelegationToken,
+	"user":             access.KafkaUser,
 }
 
 // rulePatterns are the ways to compare names.
@@ -103,7 +108,14 @@ const (
 
 // DescribeRule converts a rule to its API form.
 func DescribeRule(r access.Rule) apitypes.Rule {
-	out := apitypes.Rule{Principal: r.Principal, Permission: ruleAllow, Operation: r.Operation.String(), Resource: r.Type.String(), Name: r.Name, Host: r.Host}
+	out := apitypes.Rule{
+		Principal:  r.Principal,
+		Permission: ruleAllow,
+		Operation:  r.Operation.String(),
+		Resource:   r.Type.String(),
+		Name:       r.Name,
+		Host:       r.Host,
+	}
 	out.PrincipalType = r.PrincipalType
 	if r.Deny {
 		out.Permission = ruleDeny
@@ -122,7 +134,13 @@ func ReadRule(x apitypes.Rule) (r access.Rule, err error) {
 	wrong := func(format string, args ...any) (access.Rule, error) {
 		return r, fmt.Errorf("%w: %s", broker.ErrInvalidRule, fmt.Sprintf(format, args...))
 	}
-	r = access.Rule{Principal: x.Principal, Type: ruleResources[x.Resource], Matching: rulePatterns[cmp.Or(x.Pattern, "literal")], Name: x.Name, Host: cmp.Or(x.Host, access.Any)}
+	r = access.Rule{
+		Principal: x.Principal,
+		Type:      ruleResources[x.Resource],
+		Matching:  rulePatterns[cmp.Or(x.Pattern, "literal")],
+		Name:      x.Name,
+		Host:      cmp.Or(x.Host, access.Any),
+	}
 	if r.Type == access.Cluster && r.Name == "" {
 		r.Name = access.ClusterName
 	}

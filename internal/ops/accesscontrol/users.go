@@ -52,7 +52,8 @@ func (o *Operator) PutUser(ctx context.Context, name string, n apitypes.NewUser)
 	}
 	spec := &metadata.UserSpec{Name: name, KeepPassword: n.Password == nil, Tags: n.Tags, KeepTags: n.Tags == nil}
 	if n.Password != nil {
-		if spec.Password = *n.Password; spec.Password == "" {
+		spec.Password = *n.Password
+		if spec.Password == "" {
 			return false, ops.Errorf(ops.Invalid, "the password is empty")
 		}
 	}

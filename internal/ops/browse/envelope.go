@@ -60,7 +60,10 @@ func EnvelopeOf(rec *record.Record) (e Envelope) {
 	}
 	e.Headers = append(e.Headers, AnnotationsOf(rec)...)
 	if ofAMQP && p.Flags&field.HasDeliveryMode != 0 {
-		e.Properties = append(e.Properties, Field{"delivery-mode", []byte(map[bool]string{true: "2, persistent", false: "1, transient"}[p.DeliveryMode == 2])})
+		e.Properties = append(e.Properties, Field{
+			"delivery-mode",
+			[]byte(map[bool]string{true: "2, persistent", false: "1, transient"}[p.DeliveryMode == 2]),
+		})
 	}
 	if ofAMQP && p.Flags&field.HasExpiration != 0 {
 		e.Properties = append(e.Properties, Field{"expiration", []byte(string(p.Expiration) + " ms")})
@@ -84,9 +87,16 @@ func AnnotationsOf(rec *record.Record) (all []Field) {
 // than an entry of the AMQP headers table.
 func isProperty(p *field.Properties, name string) bool {
 	flag, ok := map[string]uint16{
-		"content-type": field.HasContentType, "content-encoding": field.HasContentEncoding, "correlation-id": field.HasCorrelationID,
-		"reply-to": field.HasReplyTo, "message-id": field.HasMessageID, "type": field.HasType, "user-id": field.HasUserID, "app-id": field.HasAppID,
-		"priority": field.HasPriority, "timestamp": field.HasTimestamp,
+		"content-type":     field.HasContentType,
+		"content-encoding": field.HasContentEncoding,
+		"correlation-id":   field.HasCorrelationID,
+		"reply-to":         field.HasReplyTo,
+		"message-id":       field.HasMessageID,
+		"type":             field.HasType,
+		"user-id":          field.HasUserID,
+		"app-id":           field.HasAppID,
+		"priority":         field.HasPriority,
+		"timestamp":        field.HasTimestamp,
 	}[name]
 	return ok && p.Flags&flag != 0
 }

@@ -36,7 +36,13 @@ type Object struct {
 
 func objectOf(t *shard.Topic) Object {
 	d := t.Definition
-	return Object{Name: t.Name, Type: ops.ObjectType(t), IsTopic: d == nil, IsStream: d != nil && d.IsStream(), IsQueue: len(t.Partitions) == 1}
+	return Object{
+		Name:     t.Name,
+		Type:     ops.ObjectType(t),
+		IsTopic:  d == nil,
+		IsStream: d != nil && d.IsStream(),
+		IsQueue:  len(t.Partitions) == 1,
+	}
 }
 
 // Lookup returns what a name in the vhost stands for; the Object is zero unless it is found. It needs no right on

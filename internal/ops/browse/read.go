@@ -49,7 +49,8 @@ func (l *Log) NewestFirst(ctx context.Context, end record.Offset, most int, fn i
 		memory.Give(held)
 		held = 0
 		err := l.Forward(ctx, begin, end, func(rec *record.Record, appended int64) bool {
-			if noMemory = memory.Take(len(rec.Value)); noMemory != nil {
+			noMemory = memory.Take(len(rec.Value))
+			if noMemory != nil {
 				return false
 			}
 			bytes, held = bytes+len(rec.Value), held+len(rec.Value)

@@ -64,7 +64,8 @@ func ClockConditions(s *membership.ClockStatus) []health.Condition {
 		c.Add(health.TimeUnknown, "no majority of the nodes has agreed on the time, so nothing expires: start the missing nodes, or correct the clocks")
 	case len(s.Ahead) > 0:
 		c.Add(health.LogTimeAhead, "log time is %s ahead of the clock, so nothing expires and the disk may fill: "+
-			"if it is %s now, run 'polylog clock reset'; otherwise correct the clock", apitypes.ClockSpan(slices.Max(slices.Collect(maps.Values(s.Ahead)))), now)
+			"if it is %s now, run 'polylog clock reset'; otherwise correct the clock",
+			apitypes.ClockSpan(slices.Max(slices.Collect(maps.Values(s.Ahead)))), now)
 	case s.Disputed:
 		c.Add(health.TimeDisputed, "no majority of the nodes agrees on the time, which continues from their last agreement: correct the clocks")
 	}

@@ -68,9 +68,19 @@ func describeLoad(s *membership.ShardStatus) *apitypes.ShardLoad {
 	if !s.Load.Known {
 		return nil
 	}
-	load := &apitypes.ShardLoad{Written: s.Load.Written, Read: s.Load.Read, Commands: uint64(math.Round(s.Load.Commands)), Complete: s.Load.Complete}
+	load := &apitypes.ShardLoad{
+		Written:  s.Load.Written,
+		Read:     s.Load.Read,
+		Commands: uint64(math.Round(s.Load.Commands)),
+		Complete: s.Load.Complete,
+	}
 	for _, p := range s.Busiest {
-		load.Busiest = append(load.Busiest, apitypes.PartitionLoad{Tenant: shard.TenantKey(p.Tenant), Topic: p.Topic, Partition: p.Partition, Bytes: p.Bytes})
+		load.Busiest = append(load.Busiest, apitypes.PartitionLoad{
+			Tenant:    shard.TenantKey(p.Tenant),
+			Topic:     p.Topic,
+			Partition: p.Partition,
+			Bytes:     p.Bytes,
+		})
 	}
 	return load
 }

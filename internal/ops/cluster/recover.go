@@ -58,7 +58,8 @@ func (o *Operator) describeRecovery(plan *membership.Recovery) apitypes.Recovery
 					affected.Partitions = append(affected.Partitions, p.Number())
 				}
 			}
-			if d.Partitions += len(affected.Partitions); len(affected.Partitions) > 0 && len(d.Topics) < apitypes.MaxReported {
+			d.Partitions += len(affected.Partitions)
+			if len(affected.Partitions) > 0 && len(d.Topics) < apitypes.MaxReported {
 				d.Topics = append(d.Topics, affected)
 			}
 		}

@@ -19,10 +19,12 @@ func confirmLoss(members *member.Snapshot, r *apitypes.Recovery, named []uint64)
 		n := members.Node(record.NodeID(id))
 		return n != nil && n.Retired && !slices.Contains(r.Lost, id)
 	})
-	if slices.Sort(needed); slices.Equal(needed, r.Lost) {
+	slices.Sort(needed)
+	if slices.Equal(needed, r.Lost) {
 		return nil
 	}
-	return ops.Errorf(ops.Conflict, "shard %d has lost %s, but the request names %s: nothing was changed", r.Shard, listNodes(r.Lost), listNodes(named))
+	return ops.Errorf(ops.Conflict, "shard %d has lost %s, but the request names %s: nothing was changed",
+		r.Shard, listNodes(r.Lost), listNodes(named))
 }
 
 // listNodes writes the ids as --lose-nodes takes them.

@@ -29,7 +29,10 @@ func TestRecoveredEnds(t *testing.T) {
 	must(broker.Await(appendTwo))
 	must(brokertest.RecoverAlone(b, host, p.Shard(), broker.Await))
 	must(broker.Await(appendTwo))
-	topics := []apitypes.RecoveredTopic{{Tenant: "/", Name: "events", Partitions: []int32{0}}, {Tenant: "/", Name: "deleted", Partitions: []int32{0}}}
+	topics := []apitypes.RecoveredTopic{
+		{Tenant: "/", Name: "events", Partitions: []int32{0}},
+		{Tenant: "/", Name: "deleted", Partitions: []int32{0}},
+	}
 	must((&Operator{broker: b}).addRecoveredEnds(t.Context(), topics))
 	if !slices.Equal(topics[0].Ends, []int64{2}) || topics[1].Ends != nil {
 		t.Errorf("got %+v, want only the first topic to continue at offset 2", topics)

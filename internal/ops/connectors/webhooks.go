@@ -70,7 +70,9 @@ func (c *Operator) checkWebhookTarget(config rest.Config) error {
 		"choose a target that is not a FIFO queue, a Kinesis stream or a compacted topic", t.Name)
 }
 
-func writeAsOwner(ctx context.Context, n ops.Node, c *connect.Connector, target string, r record.Record, id string) (apitypes.Produced, error) {
+func writeAsOwner(
+	ctx context.Context, n ops.Node, c *connect.Connector, target string, r record.Record, id string,
+) (apitypes.Produced, error) {
 	if c.State() != rest.Running {
 		return apitypes.Produced{}, fmt.Errorf("its state is %s", strings.ToLower(c.State()))
 	}

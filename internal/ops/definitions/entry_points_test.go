@@ -46,10 +46,13 @@ func exchangeCase(title, fields string) entryCase {
 
 func bindingCase(title, exchangeType, arguments string) entryCase {
 	return entryCase{
-		title: "binding, " + title, part: "bindings",
-		entry: `{"vhost":"/","source":"NAME","destination":"NAME","destination_type":"queue","arguments":` + arguments + `}`,
-		api:   "POST /api/bindings/%2F/e/NAME/q/NAME", v1: "POST /v1/bindings", v1Body: `{"source":"NAME","destination":"NAME","arguments":` + arguments + `}`,
-		needs: `{"exchanges":[{"vhost":"/","name":"NAME","type":"` + exchangeType + `"}],"queues":[{"vhost":"/","name":"NAME"}]}`,
+		title:  "binding, " + title,
+		part:   "bindings",
+		entry:  `{"vhost":"/","source":"NAME","destination":"NAME","destination_type":"queue","arguments":` + arguments + `}`,
+		api:    "POST /api/bindings/%2F/e/NAME/q/NAME",
+		v1:     "POST /v1/bindings",
+		v1Body: `{"source":"NAME","destination":"NAME","arguments":` + arguments + `}`,
+		needs:  `{"exchanges":[{"vhost":"/","name":"NAME","type":"` + exchangeType + `"}],"queues":[{"vhost":"/","name":"NAME"}]}`,
 	}
 }
 
@@ -63,23 +66,33 @@ func policyCase(title, definition string) entryCase {
 
 func parameterCase(title, component, value string) entryCase {
 	return entryCase{
-		title: component + ", " + title, part: "parameters", entry: `{"vhost":"/","component":"` + component + `","name":"NAME","value":` + value + `}`,
-		api: "PUT /api/parameters/" + component + "/%2F/NAME",
+		title: component + ", " + title,
+		part:  "parameters",
+		entry: `{"vhost":"/","component":"` + component + `","name":"NAME","value":` + value + `}`,
+		api:   "PUT /api/parameters/" + component + "/%2F/NAME",
 	}
 }
 
 func permissionCase(title, pattern string) entryCase {
 	fields := `"configure":"","write":"","read":"` + pattern + `"`
 	return entryCase{
-		title: "permission, " + title, part: "permissions", entry: `{"user":"NAME","vhost":"/",` + fields + `}`, needs: `{"users":[{"name":"NAME"}]}`,
-		api: "PUT /api/permissions/%2F/NAME", v1: "PUT /v1/users/NAME/permission", v1Body: `{"tenant":"/",` + fields + "}",
+		title:  "permission, " + title,
+		part:   "permissions",
+		entry:  `{"user":"NAME","vhost":"/",` + fields + `}`,
+		needs:  `{"users":[{"name":"NAME"}]}`,
+		api:    "PUT /api/permissions/%2F/NAME",
+		v1:     "PUT /v1/users/NAME/permission",
+		v1Body: `{"tenant":"/",` + fields + "}",
 	}
 }
 
 func topicPermissionCase(title, pattern string) entryCase {
 	return entryCase{
-		title: "topic permission, " + title, part: "topic_permissions", needs: `{"users":[{"name":"NAME"}]}`,
-		entry: `{"user":"NAME","vhost":"/","exchange":"amq.topic","write":"","read":"` + pattern + `"}`, api: "PUT /api/topic-permissions/%2F/NAME",
+		title: "topic permission, " + title,
+		part:  "topic_permissions",
+		needs: `{"users":[{"name":"NAME"}]}`,
+		entry: `{"user":"NAME","vhost":"/","exchange":"amq.topic","write":"","read":"` + pattern + `"}`,
+		api:   "PUT /api/topic-permissions/%2F/NAME",
 	}
 }
 
@@ -213,12 +226,18 @@ func TestEntryPoints(t *testing.T) {
 // or "" if the entry point does not take such a definition.
 func (m *managed) attempt(c entryCase, entryPoint, name string) string {
 	named := strings.NewReplacer("NAME", name).Replace
-	route, body := map[string]string{"/api/": c.api, "/v1/": c.v1, "import": "POST /api/definitions?report=true", "dry run": "POST /api/compare-definitions"}[entryPoint], c.entry
+	route, body := map[string]string{
+		"/api/":   c.api,
+		"/v1/":    c.v1,
+		"import":  "POST /api/definitions?report=true",
+		"dry run": "POST /api/compare-definitions",
+	}[entryPoint], c.entry
 	switch entryPoint {
 	case "/v1/":
 		body = cmp.Or(c.v1Body, c.entry)
 	case "import", "dry run":
-		if body = `{"` + c.part + `":[` + c.entry + `]}`; m.user != "administrator" && c.title != entryCases[0].title {
+		body = `{"` + c.part + `":[` + c.entry + `]}`
+		if m.user != "administrator" && c.title != entryCases[0].title {
 			return "" // they are refused before the file is read
 		}
 	}
@@ -303,9 +322,19 @@ func (m *managed) declare(part, entry string) string {
 	defer c.Abort()
 	switch part {
 	case "queues":
-		err = c.Call(&wire.QueueDeclare{Queue: []byte(x.Name), Durable: x.Durable, AutoDelete: x.AutoDelete, Arguments: args}, &wire.QueueDeclareOk{})
+		err = c.Call(&wire.QueueDeclare{
+			Queue:      []byte(x.Name),
+			Durable:    x.Durable,
+			AutoDelete: x.AutoDelete,
+			Arguments:  args,
+		}, &wire.QueueDeclareOk{})
 	case "exchanges":
-		err = c.Call(&wire.ExchangeDeclare{Exchange: []byte(x.Name), Type: []byte(x.Type), Durable: x.Durable, Arguments: args}, &wire.ExchangeDeclareOk{})
+		err = c.Call(&wire.ExchangeDeclare{
+			Exchange:  []byte(x.Name),
+			Type:      []byte(x.Type),
+			Durable:   x.Durable,
+			Arguments: args,
+		}, &wire.ExchangeDeclareOk{})
 	default:
 		err = c.Call(&wire.QueueBind{Queue: []byte(x.Destination), Exchange: []byte(x.Source), Arguments: args}, &wire.QueueBindOk{})
 	}

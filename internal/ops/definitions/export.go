@@ -53,7 +53,10 @@ func Export(o *ops.Operator, vhost string) (*Document, error) {
 	}
 	e := newExport(o.Node(), vhost)
 	d := &Document{[]documentField{
-		{"rabbit_version", amqp.DefaultVersion}, {"rabbitmq_version", amqp.DefaultVersion}, {"product_name", productName}, {"product_version", e.node.Version()},
+		{"rabbit_version", amqp.DefaultVersion},
+		{"rabbitmq_version", amqp.DefaultVersion},
+		{"product_name", productName},
+		{"product_version", e.node.Version()},
 	}}
 	for _, k := range kinds {
 		if k.about().global && !e.whole {

@@ -267,7 +267,9 @@ func (im *importing) run(ctx context.Context, parts map[string]json.RawMessage) 
 		im.note(field, importWarning{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
 	}
 	if im.withoutVhost > 0 && im.plan == nil {
-		im.note("definitions without a vhost", importWarning{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.withoutVhost, metadata.DefaultTenant)})
+		im.note("definitions without a vhost", importWarning{
+			fmt.Errorf("%d went to '%s'; they can be imported into another one", im.withoutVhost, metadata.DefaultTenant),
+		})
 	}
 	if im.fatal != nil {
 		im.report.Error = im.fatal.Error()
@@ -392,7 +394,8 @@ func (im *importing) apply(ctx context.Context, d definition) (draft.Effect, err
 		return im.to.TakeEffect(), err
 	}
 	e := im.request
-	if e.Target = d.what; err != nil {
+	e.Target = d.what
+	if err != nil {
 		status := StatusOf(err)
 		e.Error = fmt.Sprint(status, " ", http.StatusText(status))
 	}

@@ -76,7 +76,9 @@ func (im *importing) putVhost(ctx context.Context, v *Vhost) error {
 	if old, ok := im.vhosts[v.Name]; ok { // omitted fields keep their values
 		was := old.info()
 		info = metadata.TenantInfo{
-			Description: cmp.Or(info.Description, was.Description), Tags: cmp.Or(info.Tags, was.Tags), QueueType: cmp.Or(info.QueueType, was.QueueType),
+			Description: cmp.Or(info.Description, was.Description),
+			Tags:        cmp.Or(info.Tags, was.Tags),
+			QueueType:   cmp.Or(info.QueueType, was.QueueType),
 		}
 		if info == was {
 			return nil
@@ -158,7 +160,8 @@ func (im *importing) hasPolicy(p *Policy, operator bool) bool {
 	}
 	old, ok := im.policies[policyID{p.Vhost, p.Name, operator}]
 	definition, err := field.FromJSON(p.Definition)
-	return ok && err == nil && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") && old.Priority == p.Priority && old.Author == p.Author &&
+	return ok && err == nil && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") &&
+		old.Priority == p.Priority && old.Author == p.Author &&
 		text(old.Definition) == text(ObjectOf(ops.StoredPolicy(definition, operator)))
 }
 
@@ -185,7 +188,8 @@ func (x *Exchange) definition(im *importing) definition {
 		if err != nil {
 			return err
 		}
-		if spec.Trusts = im.trusts; im.broker.Metadata.Exchange(x.Vhost, x.Name) == nil {
+		spec.Trusts = im.trusts
+		if im.broker.Metadata.Exchange(x.Vhost, x.Name) == nil {
 			im.trust(x.Vhost, x.referrer()) // first, since its alternate exchange may be imported concurrently
 		}
 		_, err = im.to.DeclareExchange(ctx, spec)

@@ -125,8 +125,13 @@ func (k *kindOf[T]) removeEntry(entry any, b *broker.Broker) error {
 // exchanges cannot be renamed.
 var kinds = []kind{
 	&kindOf[User]{
-		traits: traits{part: "users", noun: "user", global: true, fields: "name password_hash hashing_algorithm tags limits password polylog_scram"},
-		list:   (*exporting).users, put: (*User).definition,
+		traits: traits{
+			part:   "users",
+			noun:   "user",
+			global: true,
+			fields: "name password_hash hashing_algorithm tags limits password polylog_scram",
+		},
+		list: (*exporting).users, put: (*User).definition,
 		key:      func(u *User) any { return u.Name },
 		describe: func(u *User) string { return "the user '" + u.Name + "'" },
 		remove:   func(u *User, b *broker.Broker, done func(error)) { b.Metadata.DeleteUser(shard.NoClient, u.Name, done) },
@@ -161,8 +166,13 @@ var kinds = []kind{
 		},
 	},
 	&kindOf[ruleInfo]{
-		traits: traits{part: "access_rules", noun: "access rule", global: true, fields: "principal principal_type permission operation resource pattern name host"},
-		list:   func(e *exporting) []ruleInfo { return allRules(e.broker) }, put: (*ruleInfo).definition,
+		traits: traits{
+			part:   "access_rules",
+			noun:   "access rule",
+			global: true,
+			fields: "principal principal_type permission operation resource pattern name host",
+		},
+		list: func(e *exporting) []ruleInfo { return allRules(e.broker) }, put: (*ruleInfo).definition,
 		key: func(r *ruleInfo) any { return r }, describe: (*ruleInfo).describe, remove: (*ruleInfo).remove,
 	},
 	&kindOf[GlobalParameter]{
@@ -170,8 +180,14 @@ var kinds = []kind{
 		list:   func(e *exporting) []GlobalParameter { return GlobalParameters(e.broker) }, put: (*GlobalParameter).definition,
 	},
 	&kindOf[Policy]{
-		traits: traits{part: "policies", noun: "policy", inOrder: true, always: true, fields: "vhost name pattern apply-to definition priority polylog_author"},
-		list:   (*exporting).policies, put: (*Policy).definition,
+		traits: traits{
+			part:    "policies",
+			noun:    "policy",
+			inOrder: true,
+			always:  true,
+			fields:  "vhost name pattern apply-to definition priority polylog_author",
+		},
+		list: (*exporting).policies, put: (*Policy).definition,
 		key:      func(p *Policy) any { return []string{p.Vhost, p.Name} },
 		describe: func(p *Policy) string { return called("the policy", p.Name, p.Vhost) },
 		remove: func(p *Policy, b *broker.Broker, done func(error)) {
@@ -179,8 +195,13 @@ var kinds = []kind{
 		},
 	},
 	&kindOf[Exchange]{
-		traits: traits{part: "exchanges", noun: "exchange", always: true, fields: "name vhost type durable auto_delete internal arguments policy"},
-		fresh:  Exchange{Type: "direct", Durable: true}, list: (*exporting).exchanges, put: (*Exchange).definition,
+		traits: traits{
+			part:   "exchanges",
+			noun:   "exchange",
+			always: true,
+			fields: "name vhost type durable auto_delete internal arguments policy",
+		},
+		fresh: Exchange{Type: "direct", Durable: true}, list: (*exporting).exchanges, put: (*Exchange).definition,
 		key:      func(x *Exchange) any { return []string{x.Vhost, x.Name} },
 		describe: func(x *Exchange) string { return called("the exchange", x.Name, x.Vhost) },
 		remove: func(x *Exchange, b *broker.Broker, done func(error)) {
@@ -196,9 +217,15 @@ var kinds = []kind{
 		list:   func(e *exporting) []topicInfo { return e.objects().topics }, put: (*topicInfo).definition,
 	},
 	&kindOf[exportedQueue]{
-		traits: traits{part: "queues", noun: "queue", creates: true, always: true, fields: "name vhost durable auto_delete arguments type exclusive polylog_sqs"},
-		fresh:  exportedQueue{Queue: Queue{Durable: true}},
-		list:   func(e *exporting) []exportedQueue { return e.objects().queues }, put: (*exportedQueue).definition,
+		traits: traits{
+			part:    "queues",
+			noun:    "queue",
+			creates: true,
+			always:  true,
+			fields:  "name vhost durable auto_delete arguments type exclusive polylog_sqs",
+		},
+		fresh: exportedQueue{Queue: Queue{Durable: true}},
+		list:  func(e *exporting) []exportedQueue { return e.objects().queues }, put: (*exportedQueue).definition,
 	},
 	&kindOf[kinesisInfo]{
 		traits: traits{
@@ -214,7 +241,11 @@ var kinds = []kind{
 	},
 	&kindOf[redisInfo]{
 		traits: traits{
-			part: "redis_streams", noun: "Redis stream", strict: true, creates: true, fields: "name vhost partition groups groups_base64 idmp_duration idmp_maxsize",
+			part:    "redis_streams",
+			noun:    "Redis stream",
+			strict:  true,
+			creates: true,
+			fields:  "name vhost partition groups groups_base64 idmp_duration idmp_maxsize",
 		},
 		list: func(e *exporting) []redisInfo { return e.objects().redisStreams }, put: (*redisInfo).definition,
 	},
@@ -251,8 +282,14 @@ var kinds = []kind{
 		list:   (*exporting).statements, put: (*statementInfo).definition,
 	},
 	&kindOf[healthRuleInfo]{
-		traits: traits{part: "health_rules", noun: "health rule", strict: true, inOrder: true, fields: "vhost kind name stream mute max_lag reason"},
-		list:   (*exporting).healthRules, put: (*healthRuleInfo).definition,
+		traits: traits{
+			part:    "health_rules",
+			noun:    "health rule",
+			strict:  true,
+			inOrder: true,
+			fields:  "vhost kind name stream mute max_lag reason",
+		},
+		list: (*exporting).healthRules, put: (*healthRuleInfo).definition,
 		key:      func(x *healthRuleInfo) any { return []string{x.Vhost, x.Kind, x.Name, x.Stream, x.Mute} },
 		describe: (*healthRuleInfo).describe, remove: (*healthRuleInfo).remove,
 	},
@@ -284,8 +321,12 @@ var mirrorKinds = []kind{
 		describe: (*sharedGroupConfig).describe, copy: (*sharedGroupConfig).put, remove: (*sharedGroupConfig).remove,
 	},
 	&kindOf[mirrors.InactiveJob]{
-		traits: traits{part: partJobs}, list: (*exporting).jobs, key: func(j *mirrors.InactiveJob) any { return j.Identity() },
-		describe: func(j *mirrors.InactiveJob) string { return "the inactive " + j.String() }, copy: (*mirrors.InactiveJob).Store, remove: (*mirrors.InactiveJob).Delete,
+		traits:   traits{part: partJobs},
+		list:     (*exporting).jobs,
+		key:      func(j *mirrors.InactiveJob) any { return j.Identity() },
+		describe: func(j *mirrors.InactiveJob) string { return "the inactive " + j.String() },
+		copy:     (*mirrors.InactiveJob).Store,
+		remove:   (*mirrors.InactiveJob).Delete,
 	},
 }
 

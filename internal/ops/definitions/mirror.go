@@ -114,7 +114,8 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "queue_routes": n.Broker().Metadata.QueueRoutes()}
 	document["restricted_topics"] = n.Broker().Metadata.Frozen().RestrictedTopics()
 	document["uncopied"] = e.uncopied()
-	if document["jobs_problem"] = ""; e.err != nil {
+	document["jobs_problem"] = ""
+	if e.err != nil {
 		document["jobs_problem"] = e.err.Error()
 	}
 	for part, list := range lists {
@@ -143,7 +144,9 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 }
 
 // follow is Follow, given the results of loadBothSides and the mirrors of the source.
-func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned map[mirror.Key]bool, jobs []uint64) ([]mirror.Skipped, error) {
+func follow(
+	n ops.Node, source *sharedDocument, local []sharedDefinition, owned map[mirror.Key]bool, jobs []uint64,
+) ([]mirror.Skipped, error) {
 	b := n.Broker()
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	wanted, failed := source.withoutDisplacedTopics(b, wanted, owned)
@@ -344,7 +347,8 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 			continue
 		}
 		lost := bindsReplaced(x.value, replaced)
-		if kept[x.key] = true; lost || !bytes.Equal(was.text, x.text) {
+		kept[x.key] = true
+		if lost || !bytes.Equal(was.text, x.text) {
 			x.inPlace = !lost && differsInSNS(was.value, x.value) && !isUnprotected(b, was.value)
 			imported = append(imported, x)
 			replaced[x.key] = x.part == "exchanges" && !x.inPlace // an import cannot change an exchange

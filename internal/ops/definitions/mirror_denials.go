@@ -51,7 +51,9 @@ func (d *sharedDocument) trust(b *broker.Broker, local []sharedDefinition) metad
 
 // withoutDisplacedTopics removes the bindings of each SNS topic with a denial whose name a plain exchange of this
 // cluster has taken: a denied user could use them. The error names such a topic, so that a promotion waits.
-func (d *sharedDocument) withoutDisplacedTopics(b *broker.Broker, wanted []sharedDefinition, owned map[mirror.Key]bool) (_ []sharedDefinition, err error) {
+func (d *sharedDocument) withoutDisplacedTopics(
+	b *broker.Broker, wanted []sharedDefinition, owned map[mirror.Key]bool,
+) (_ []sharedDefinition, err error) {
 	displaced := map[objectID]bool{}
 	for _, x := range d.Exchanges {
 		here := b.Metadata.Exchange(x.Vhost, x.Name)

@@ -51,7 +51,13 @@ func (e *exporting) activeJobs() (list []mirrors.InactiveJob) {
 			continue
 		}
 		d := connectors.Describe(c)
-		j := mirrors.InactiveJob{Vhost: route.TenantName(c.Tenant()), Kind: apitypes.JobSource, Name: d.Name, Config: d.Config, HasSecret: connectors.StoresSecret(c)}
+		j := mirrors.InactiveJob{
+			Vhost:     route.TenantName(c.Tenant()),
+			Kind:      apitypes.JobSource,
+			Name:      d.Name,
+			Config:    d.Config,
+			HasSecret: connectors.StoresSecret(c),
+		}
 		if d.Type == rest.Sink {
 			j.Kind = apitypes.JobSink
 		}
@@ -64,7 +70,14 @@ func (e *exporting) activeJobs() (list []mirrors.InactiveJob) {
 }
 
 func (e *exporting) statementJob(vhost string, x *sql.Described) mirrors.InactiveJob {
-	j := mirrors.InactiveJob{Vhost: vhost, Kind: apitypes.JobStreamQuery, Name: x.Name, Statement: &x.Exported, Stage: x.Stage, Inputs: x.Inputs}
+	j := mirrors.InactiveJob{
+		Vhost:     vhost,
+		Kind:      apitypes.JobStreamQuery,
+		Name:      x.Name,
+		Statement: &x.Exported,
+		Stage:     x.Stage,
+		Inputs:    x.Inputs,
+	}
 	switch {
 	case x.IsType:
 		j.Kind = apitypes.JobType
@@ -105,10 +118,14 @@ func (d *sharedDocument) settleJobs(local []sharedDefinition, owned map[mirror.K
 		if seen[x.key] { // an inactive job that the source also has as an active one
 			return true
 		}
-		if seen[x.key] = true; len(x.text) <= parameter.MaxValueLen {
+		seen[x.key] = true
+		if len(x.text) <= parameter.MaxValueLen {
 			return false
 		}
-		skipped = append(skipped, mirror.Skipped{Topic: x.describe(), Reason: fmt.Sprintf("its definition has more than %d bytes", parameter.MaxValueLen)})
+		skipped = append(skipped, mirror.Skipped{
+			Topic:  x.describe(),
+			Reason: fmt.Sprintf("its definition has more than %d bytes", parameter.MaxValueLen),
+		})
 		return true
 	})
 	return skipped

@@ -54,7 +54,8 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 	standby.ok(201, "POST", "/api/bindings/%2F/e/t/e/both", `{}`)
 
 	document := definitions.SharedDefinitions(source.node, "")
-	if err := definitions.FollowCopied(standby.node, earlier, document); err == nil || !strings.Contains(err.Error(), "the queue 'own' routes") {
+	err := definitions.FollowCopied(standby.node, earlier, document)
+	if err == nil || !strings.Contains(err.Error(), "the queue 'own' routes") {
 		t.Errorf("with a route of the standby's own: %v", err)
 	}
 	standby.ok(204, "DELETE", "/api/queues/%2F/own", "")

@@ -67,7 +67,8 @@ func TestIdentitiesAreAsReleased(t *testing.T) {
 	}
 	var got []string
 	for _, x := range d.shared() {
-		if got = append(got, x.part+" "+x.identity); x.key != mirror.KeyOf(x.part, x.identity) || x.key != keyOf(x.value) {
+		got = append(got, x.part+" "+x.identity)
+		if x.key != mirror.KeyOf(x.part, x.identity) || x.key != keyOf(x.value) {
 			t.Errorf("%s has another key", x.describe())
 		}
 	}
@@ -109,7 +110,8 @@ func TestJobsStayUnlessTheSourceListsThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		skipped := d.settleJobs(local, owned)
-		if imported, removed, _ := compareShared(nil, d.shared(), local, owned); len(imported)+len(removed) > 0 || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, reason) {
+		imported, removed, _ := compareShared(nil, d.shared(), local, owned)
+		if len(imported)+len(removed) > 0 || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, reason) {
 			t.Errorf("%s: %d jobs are copied and %d removed; skipped: %v", document, len(imported), len(removed), skipped)
 		}
 	}

@@ -201,7 +201,8 @@ func (x *kinesisInfo) definition(im *importing) definition {
 // The queue is not made FIFO: the name means nothing to RabbitMQ clients, which would then get
 // one message at a time.
 func (im *importing) warnOfFIFOName(x *Queue) {
-	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && (q == nil && im.plan != nil || q != nil && !q.OwnSettings().Grouped) {
+	q := im.broker.Queue(x.Vhost, x.Name)
+	if strings.HasSuffix(x.Name, ".fifo") && (q == nil && im.plan != nil || q != nil && !q.OwnSettings().Grouped) {
 		im.note(called("queue", x.Name, x.Vhost), importWarning{errors.New(
 			"it is a standard queue despite its name; for an SQS FIFO queue, delete it and list it under 'sqs_queues' instead of 'queues'")})
 	}

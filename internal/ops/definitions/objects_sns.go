@@ -48,13 +48,16 @@ func (x *snsTopicInfo) definition(im *importing) definition {
 
 func (x *subscriptionInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	return definition{called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost), func(ctx context.Context) error {
-		err := im.to.Subscribe(ctx, x.Vhost, x.Topic, x.Queue, x.Attributes)
-		if errors.Is(err, draft.ErrNoSNSTopic) {
-			return fmt.Errorf("%w '%s'; list it under 'sns_topics'", err, x.Topic)
-		}
-		return kept(err)
-	}}
+	return definition{
+		called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost),
+		func(ctx context.Context) error {
+			err := im.to.Subscribe(ctx, x.Vhost, x.Topic, x.Queue, x.Attributes)
+			if errors.Is(err, draft.ErrNoSNSTopic) {
+				return fmt.Errorf("%w '%s'; list it under 'sns_topics'", err, x.Topic)
+			}
+			return kept(err)
+		},
+	}
 }
 
 // trust records that the file has asked for the routes of a policy or an exchange. Denials exist only in the default vhost.

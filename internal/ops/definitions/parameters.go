@@ -75,8 +75,14 @@ func (p *Policy) put(ctx context.Context, d *ops.Definer, operator bool) error {
 		p.ApplyTo = "all"
 	}
 	policy := &metadata.Policy{
-		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
-		Author: p.Author,
+		Tenant:     p.Vhost,
+		Name:       p.Name,
+		Operator:   operator,
+		Pattern:    p.Pattern,
+		ApplyTo:    p.ApplyTo,
+		Priority:   p.Priority,
+		Definition: route.Table(t),
+		Author:     p.Author,
 	}
 	_, err = d.PutPolicy(ctx, policy)
 	return err

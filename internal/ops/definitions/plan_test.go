@@ -198,7 +198,8 @@ func TestPlanIsEmptyAfterAnImport(t *testing.T) {
 	wantEmpty(second, exported)
 	wantEmpty(first, second.export())
 
-	changed := strings.NewReplacer("7", "8", `"d"`, `"e"`, `"^c"`, `"^d"`, `"password":"p"`, `"password":"q"`, "48", "72", "workers", "others").Replace(everything)
+	changed := strings.NewReplacer("7", "8", `"d"`, `"e"`, `"^c"`, `"^d"`,
+		`"password":"p"`, `"password":"q"`, "48", "72", "workers", "others").Replace(everything)
 	plan := first.plan(changed)
 	var different []string
 	for _, x := range plan.Different {

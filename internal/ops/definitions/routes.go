@@ -65,7 +65,11 @@ func (x *Queue) declare(ctx context.Context, d *ops.Definer) error {
 	if err != nil {
 		return err
 	}
-	spec, err := d.QueueSpec(x.Vhost, x.Name, route.Queue{Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: route.Table(args)})
+	spec, err := d.QueueSpec(x.Vhost, x.Name, route.Queue{
+		Durable:    bool(x.Durable),
+		AutoDelete: bool(x.AutoDelete),
+		Arguments:  route.Table(args),
+	})
 	if err != nil {
 		return err
 	}
@@ -177,6 +181,11 @@ func SortBindings(all []Binding) []Binding {
 // remove deletes a binding that was read from the server, for a mirror.
 func (x *Binding) remove(b *broker.Broker, done func(error)) {
 	b.Unbind(shard.NoClient, &metadata.Binding{
-		Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.Table),
+		Tenant:      x.Vhost,
+		Source:      x.Source,
+		Destination: x.Destination,
+		ToExchange:  x.Kind == "exchange",
+		Key:         x.Key,
+		Arguments:   route.Table(x.Table),
 	}, nil, done)
 }

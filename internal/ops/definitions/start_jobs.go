@@ -37,7 +37,8 @@ func StartJobs(ctx context.Context, o *ops.Operator, name string, asked *apitype
 		return nil, err
 	}
 	if !slices.Contains([]string{"", apitypes.StartEarliest, apitypes.StartLatest}, asked.Streams) {
-		return nil, ops.Errorf(ops.Invalid, "the queries of streams start at %s or %s, not at %q", apitypes.StartEarliest, apitypes.StartLatest, asked.Streams)
+		return nil, ops.Errorf(ops.Invalid, "the queries of streams start at %s or %s, not at %q",
+			apitypes.StartEarliest, apitypes.StartLatest, asked.Streams)
 	}
 	if !asked.DryRun && len(o.Node().Mirrors().Following(source)) > 0 {
 		return nil, ops.Errorf(ops.Conflict, "the source of the mirror '%s' is still being copied; first promote or fail over each mirror of it as a whole", name)
@@ -81,7 +82,8 @@ func chooseJobs(jobs []*mirrors.InactiveJob, vhost string, names []string) ([]*m
 func (s *jobStart) namesake(j *mirrors.InactiveJob) *mirrors.InactiveJob {
 	for i := range s.active {
 		a := &s.active[i]
-		if a.Vhost == j.Vhost && a.Name == j.Name && (a.Statement == nil) == (j.Statement == nil) && (a.Kind == apitypes.JobType) == (j.Kind == apitypes.JobType) {
+		if a.Vhost == j.Vhost && a.Name == j.Name && (a.Statement == nil) == (j.Statement == nil) &&
+			(a.Kind == apitypes.JobType) == (j.Kind == apitypes.JobType) {
 			return a
 		}
 	}
@@ -197,7 +199,8 @@ func (s *jobStart) statementOf(j *mirrors.InactiveJob) *statementInfo {
 	default:
 		x.OwnerDeleted = true
 	}
-	if start := map[string]string{apitypes.JobTableQuery: apitypes.StartEarliest, apitypes.JobStreamQuery: s.asked.Streams}[j.Kind]; start != "" {
+	start := map[string]string{apitypes.JobTableQuery: apitypes.StartEarliest, apitypes.JobStreamQuery: s.asked.Streams}[j.Kind]
+	if start != "" {
 		x.Properties = map[string]string{}
 		maps.Copy(x.Properties, j.Statement.Properties)
 		x.Properties["auto.offset.reset"] = start

@@ -55,7 +55,13 @@ func (u *User) Spec(name string) (*metadata.UserSpec, error) {
 	for _, v := range u.Scram {
 		for _, m := range []access.Mechanism{access.ScramSHA256, access.ScramSHA512} {
 			if m.String() == v.Mechanism {
-				s.Verifiers = append(s.Verifiers, access.Verifier{Mechanism: m, Iterations: v.Iterations, Salt: v.Salt, StoredKey: v.StoredKey, ServerKey: v.ServerKey})
+				s.Verifiers = append(s.Verifiers, access.Verifier{
+					Mechanism:  m,
+					Iterations: v.Iterations,
+					Salt:       v.Salt,
+					StoredKey:  v.StoredKey,
+					ServerKey:  v.ServerKey,
+				})
 			}
 		}
 	}

@@ -19,7 +19,8 @@ func CheckValues(text []byte, limit int) error {
 		case inString && c == '\\':
 			i++
 		case !inString && (c == ',' || c == '[' || c == '{'):
-			if values++; values > limit {
+			values++
+			if values > limit {
 				return fmt.Errorf("it has more than %d JSON values; send fewer at a time", limit)
 			}
 		}

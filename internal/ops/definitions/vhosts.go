@@ -30,7 +30,8 @@ func Vhosts(b *broker.Broker) map[string]Vhost {
 				v.Tags = strings.Split(infos[i].Tags, ",")
 			}
 			v.Metadata = map[string]any{"description": v.Description, "tags": v.Tags}
-			if v.Protected = b.Metadata.TenantProtected(name); v.Protected {
+			v.Protected = b.Metadata.TenantProtected(name)
+			if v.Protected {
 				v.Metadata[parameter.Protected] = true
 			}
 			m[name] = v
@@ -61,7 +62,8 @@ func TagList(v any) (list []string) {
 	switch v := v.(type) {
 	case string:
 		for t := range strings.SplitSeq(v, ",") {
-			if t = strings.TrimSpace(t); t != "" {
+			t = strings.TrimSpace(t)
+			if t != "" {
 				list = append(list, t)
 			}
 		}

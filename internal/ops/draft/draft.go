@@ -70,8 +70,15 @@ type policyName struct {
 // New returns an empty draft of the changes that a client would make.
 func New(ctx context.Context, b *broker.Broker, client shard.Client) (*Draft, error) {
 	f := &Draft{
-		broker: b, client: client, routes: route.New(), users: access.New(), parameters: parameter.New(),
-		topics: map[objectName]*shard.Topic{}, topicIDs: map[objectName]record.TopicID{}, copied: map[objectName]bool{}, policies: map[policyName]bool{},
+		broker:     b,
+		client:     client,
+		routes:     route.New(),
+		users:      access.New(),
+		parameters: parameter.New(),
+		topics:     map[objectName]*shard.Topic{},
+		topicIDs:   map[objectName]record.TopicID{},
+		copied:     map[objectName]bool{},
+		policies:   map[policyName]bool{},
 	}
 	f.sqs = sqs.NewDraft(b, f)
 	if _, err := f.users.Apply(&access.DeleteUser{Name: access.GuestName}); err != nil { // the server may have deleted it
@@ -217,7 +224,13 @@ func (f *Draft) applyPermission(user, vhost string, cmd access.Command) (*access
 // SetPermission validates a user's permission in the vhost p.Tenant.
 func (f *Draft) SetPermission(user string, p apitypes.Permission) error {
 	tenant := shard.TenantKey(p.Tenant)
-	u, err := f.applyPermission(user, p.Tenant, &access.SetPermission{User: user, Tenant: tenant, Configure: p.Configure, Write: p.Write, Read: p.Read})
+	u, err := f.applyPermission(user, p.Tenant, &access.SetPermission{
+		User:      user,
+		Tenant:    tenant,
+		Configure: p.Configure,
+		Write:     p.Write,
+		Read:      p.Read,
+	})
 	if err != nil {
 		return err
 	}
@@ -229,7 +242,13 @@ func (f *Draft) SetPermission(user string, p apitypes.Permission) error {
 // SetTopicPermission validates a user's permission at a topic exchange.
 func (f *Draft) SetTopicPermission(user, vhost, exchange, write, read string) error {
 	tenant := shard.TenantKey(vhost)
-	u, err := f.applyPermission(user, vhost, &access.SetTopicPermission{User: user, Tenant: tenant, Exchange: exchange, Write: write, Read: read})
+	u, err := f.applyPermission(user, vhost, &access.SetTopicPermission{
+		User:     user,
+		Tenant:   tenant,
+		Exchange: exchange,
+		Write:    write,
+		Read:     read,
+	})
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,8 @@ func (f *Draft) DeclareExchange(s *metadata.ExchangeSpec) (created bool, err err
 	var difference error
 	if len(s.Arguments.SNSAttributes()) > 0 {
 		var exists bool
-		if exists, difference = f.broker.SNS.CompareExchange(s); !exists && difference != nil {
+		exists, difference = f.broker.SNS.CompareExchange(s)
+		if !exists && difference != nil {
 			return false, difference
 		}
 	}
@@ -70,7 +71,13 @@ func (f *Draft) CreateSNSTopic(s *sns.TopicSpec) (created bool, err error) {
 func (f *Draft) applyExchange(s *metadata.ExchangeSpec) (created bool, err error) {
 	f.exchange(s.Tenant, s.Name)
 	r, err := f.routes.Apply(&route.DeclareExchange{
-		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type, Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: s.Arguments,
+		Tenant:     shard.TenantKey(s.Tenant),
+		Name:       s.Name,
+		Type:       s.Type,
+		Durable:    s.Durable,
+		AutoDelete: s.AutoDelete,
+		Internal:   s.Internal,
+		Arguments:  s.Arguments,
 	}, f)
 	f.record(f.broker.Metadata.Exchange(s.Tenant, s.Name) != nil, true)
 	return r.Created, err
@@ -78,11 +85,17 @@ func (f *Draft) applyExchange(s *metadata.ExchangeSpec) (created bool, err error
 
 // ends returns the ends of a binding, after copying the exchanges among them.
 func (f *Draft) ends(b *metadata.Binding) route.Ends {
-	if f.exchange(b.Tenant, b.Source); b.ToExchange {
+	f.exchange(b.Tenant, b.Source)
+	if b.ToExchange {
 		f.exchange(b.Tenant, b.Destination)
 	}
 	return route.Ends{
-		Tenant: shard.TenantKey(b.Tenant), Source: b.Source, Destination: b.Destination, ToExchange: b.ToExchange, Key: b.Key, Arguments: b.Arguments,
+		Tenant:      shard.TenantKey(b.Tenant),
+		Source:      b.Source,
+		Destination: b.Destination,
+		ToExchange:  b.ToExchange,
+		Key:         b.Key,
+		Arguments:   b.Arguments,
 	}
 }
 

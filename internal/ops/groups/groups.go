@@ -135,7 +135,8 @@ func (o *Operator) CreateGroup(ctx context.Context, ref ops.GroupRef, spec apity
 	case g.Kind == ops.Kafka:
 		return o.commitOffsets(ctx, g.Name, moves)
 	}
-	if err = o.positionRedisGroup(ctx, g.Name, &moves[0], false); errors.Is(err, redisstream.ErrExists) {
+	err = o.positionRedisGroup(ctx, g.Name, &moves[0], false)
+	if errors.Is(err, redisstream.ErrExists) {
 		return exists
 	}
 	return err
@@ -165,7 +166,14 @@ func (o *Operator) unreadGroup(ctx context.Context, id ops.GroupID, ref ops.Grou
 	}
 	for i, log := range logs {
 		start := int64(views[i].Start)
-		g.Positions = append(g.Positions, ops.Position{Topic: topic, Number: log.Number(), Log: log, Start: start, At: start, End: int64(views[i].High)})
+		g.Positions = append(g.Positions, ops.Position{
+			Topic:  topic,
+			Number: log.Number(),
+			Log:    log,
+			Start:  start,
+			At:     start,
+			End:    int64(views[i].High),
+		})
 	}
 	return g, nil
 }
@@ -247,9 +255,10 @@ func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) e
 		offsets.Partitions = append(offsets.Partitions, p.Number())
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		o.broker.Groups.RemoveOffsets(shard.ClientOf(ctx), &group.DeleteOffsets{Group: name, Topics: []group.DeleteTopic{offsets}}, func(each []error, err error) {
-			done(cmp.Or(err, errors.Join(each...)))
-		})
+		o.broker.Groups.RemoveOffsets(shard.ClientOf(ctx),
+			&group.DeleteOffsets{Group: name, Topics: []group.DeleteTopic{offsets}}, func(each []error, err error) {
+				done(cmp.Or(err, errors.Join(each...)))
+			})
 	})
 }
 

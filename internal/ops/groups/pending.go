@@ -131,7 +131,9 @@ func redisAddress(g *ops.Group) redisstream.In {
 
 // proposeToStream commits a command of package redisstream, and returns its result.
 func (o *Operator) proposeToStream(ctx context.Context, log *shard.Partition, c redisstream.Command) (any, error) {
-	result, err := broker.AwaitValueContext(ctx, func(done func(any, error)) { o.broker.RedisGroups.Propose(shard.ClientOf(ctx), log, nil, c, done) })
+	result, err := broker.AwaitValueContext(ctx, func(done func(any, error)) {
+		o.broker.RedisGroups.Propose(shard.ClientOf(ctx), log, nil, c, done)
+	})
 	if errors.Is(err, redisstream.ErrName) || errors.Is(err, redisstream.ErrTooMany) {
 		err = ops.Errorf(ops.Invalid, "%w", err)
 	}

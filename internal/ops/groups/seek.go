@@ -116,7 +116,10 @@ func (o *Operator) planSeek(g *ops.Group, seek apitypes.Seek) (moves []plannedMo
 			return nil, err
 		}
 		to = min(max(to+seek.Shift, p.Start), p.End)
-		moves = append(moves, plannedMove{apitypes.Move{Topic: p.Topic, Partition: p.Number, From: p.Committed(), To: to, Start: p.Start, End: p.End}, p.Log})
+		moves = append(moves, plannedMove{
+			apitypes.Move{Topic: p.Topic, Partition: p.Number, From: p.Committed(), To: to, Start: p.Start, End: p.End},
+			p.Log,
+		})
 	}
 	if len(moves) == 0 {
 		return nil, ops.Errorf(ops.Invalid, "the group has no committed offsets for that selection")
@@ -202,13 +205,19 @@ func (o *Operator) applyShareMoves(ctx context.Context, name string, moves []pla
 // group at that offset. The group's last delivered id is set just below the id of the first
 // entry at or after the offset, or to the end of the stream if there is no such entry.
 func (o *Operator) positionRedisGroup(ctx context.Context, name string, m *plannedMove, exists bool) error {
-	c := &redisstream.Create{In: redisstream.In{Partition: m.log.ID(), Group: name}, Exists: exists, End: true, At: redisstream.Position{Read: -1}}
+	c := &redisstream.Create{
+		In:     redisstream.In{Partition: m.log.ID(), Group: name},
+		Exists: exists,
+		End:    true,
+		At:     redisstream.Position{Read: -1},
+	}
 	log, err := m.log.Log()
 	if err != nil {
 		return err
 	}
 	err = topics.ScanEntries(ctx, log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
-		if id.Seq--; id.Seq == math.MaxUint64 {
+		id.Seq--
+		if id.Seq == math.MaxUint64 {
 			id.Time--
 		}
 		c.End, c.At.ID, c.At.Next = false, id, r.Offset

@@ -98,7 +98,8 @@ func (s *streak) observe(counts tally, limit time.Duration, now time.Time) {
 		}
 		s.failures, s.redelivered, s.last = s.failures+failed, s.redelivered+again, now
 		if n := o.Dropped - s.outcomes.Dropped; n > 0 {
-			if s.dropped += n; s.lasted(limit) {
+			s.dropped += n
+			if s.lasted(limit) {
 				s.lost, s.lostAt = s.dropped, now
 			}
 		}

@@ -132,7 +132,8 @@ func (j *judge) mute() {
 		if f.Severity != Warning || f.Code == ReaderBehind && j.MaxLag != nil {
 			continue
 		}
-		if f.Mute = j.rules.mute(f.Code, f.Object); f.Mute != nil && f.Mute.Temporary() {
+		f.Mute = j.rules.mute(f.Code, f.Object)
+		if f.Mute != nil && f.Mute.Temporary() {
 			temporary[f.Object] = append(temporary[f.Object], f)
 		}
 	}

@@ -26,7 +26,8 @@ func (j *judge) loss(l *Loss) {
 func (h *History) lastRise(l *Loss, now time.Time) time.Time {
 	c := h.losses[l.key()]
 	if c == nil {
-		if c = new(counter); !h.watching {
+		c = new(counter)
+		if !h.watching {
 			c.value = l.Amount
 		}
 		h.losses[l.key()] = c

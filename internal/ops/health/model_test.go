@@ -49,7 +49,8 @@ func (f *flow) configure(c *script.Command, now time.Time) {
 	for range c.Int("backlog", 0) {
 		f.waiting = append(f.waiting, now.Add(-f.seconds("age")))
 	}
-	if f.reader.NoCommit = f.settings["nocommit"] > 0; f.settings["latest"] > 0 {
+	f.reader.NoCommit = f.settings["nocommit"] > 0
+	if f.settings["latest"] > 0 {
 		f.reader.Found = f.settings["backlog"]
 	}
 }
@@ -103,7 +104,8 @@ func (f *flow) step(now time.Time) {
 		return int64(n) * min(s[name], 1)
 	}
 	lose := func(n int64, cause Cause) {
-		if remove(n); n > 0 {
+		remove(n)
+		if n > 0 {
 			f.lost.Amount, f.lost.At, f.lost.Cause = f.lost.Amount+n, now, cause
 		}
 	}
@@ -122,7 +124,8 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	r.Consumers, r.Batching, r.PendingFor = s["consumers"], f.seconds("batching"), f.seconds("pending")
 	r.InFlight = min(s["prefetch"]*r.Consumers, int64(len(f.waiting)))
 	r.Waiting, r.Passed = int64(len(f.waiting))-r.InFlight, r.Passed+r.InFlight
-	if r.Outcomes.Retrying = s["retrying"]; r.Object.Kind != Queue && r.Object.Kind != Topic {
+	r.Outcomes.Retrying = s["retrying"]
+	if r.Object.Kind != Queue && r.Object.Kind != Topic {
 		r.Outcomes = Outcomes{}
 	}
 	if s["stuck"] > 0 {
@@ -132,7 +135,8 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 		r.Leased = append(r.Leased, Offsets{maxStuck + r.Passed - r.InFlight, maxStuck + r.Passed - 1})
 	}
 	r.InFlight += s["stuck"]
-	if r.Commits = r.Object.Kind == Group && r.Object.Stream == ""; s["crashes"] > 0 {
+	r.Commits = r.Object.Kind == Group && r.Object.Stream == ""
+	if s["crashes"] > 0 {
 		if now.Unix()%s["crashes"] == 0 {
 			r.Consumers = 1
 		} else {
@@ -151,7 +155,8 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	if r.PendingFor > 0 {
 		r.InFlight = 1
 	}
-	if r.Blocked = s["txn"] > 0; r.Blocked {
+	r.Blocked = s["txn"] > 0
+	if r.Blocked {
 		r.Transaction = "payments-1"
 	}
 	if isLog := r.Object.Kind != Queue && r.Object.Kind != Topic; r.Waiting > 0 && !r.Blocked && (isLog || h.NeedsAge(&r)) {
@@ -161,7 +166,8 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 		r.AgeAfterFound = now.Sub(f.waiting[r.Found])
 	}
 	f.addLeased(&r, now)
-	if o.Readers = append(o.Readers, r); f.lost.Amount > 0 {
+	o.Readers = append(o.Readers, r)
+	if f.lost.Amount > 0 {
 		l := f.lost
 		l.Code, l.Object, l.Use, l.Chosen = MessagesLost, r.Object, r.Use, l.Cause == Overflow && s["implicit"] == 0
 		l.Message = fmt.Sprintf("%s has lost %d", r.Object.title(), l.Amount)

@@ -63,7 +63,8 @@ func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 		}
 		if hasCommits && r.Found > 0 { // all commits lay beyond what the group found, so it has started at the end
 			sum.skipped += r.Found
-			if r.Passed, r.Waiting, r.Age = r.Passed+r.Found, r.Waiting-r.Found, r.AgeAfterFound; r.Age == 0 && r.AgeError == "" {
+			r.Passed, r.Waiting, r.Age = r.Passed+r.Found, r.Waiting-r.Found, r.AgeAfterFound
+			if r.Age == 0 && r.AgeError == "" {
 				r.Waiting = 0
 			}
 		}
@@ -157,7 +158,14 @@ func worstOf(behind []backlog, limit time.Duration, now time.Time) *backlog {
 
 func (j *judge) readerBehind(b *backlog, sum totals) {
 	o := b.reader.Object
-	c := Condition{Code: ReaderBehind, Object: o, Message: b.describe(sum), Cause: b.cause, Evidence: b.evidence(sum, j.now), Amount: int64(b.waited)}
+	c := Condition{
+		Code:     ReaderBehind,
+		Object:   o,
+		Message:  b.describe(sum),
+		Cause:    b.cause,
+		Evidence: b.evidence(sum, j.now),
+		Amount:   int64(b.waited),
+	}
 	f := j.add(&c, j.now.Add(-b.waited))
 	if (b.cause == Hung || b.cause == Failing && b.poison == nil) && !b.track.leasedAt.IsZero() {
 		f.Lease = &Lease{b.reader.Partition, b.track.lease}

@@ -61,7 +61,8 @@ func (t *track) watchRetries(r *Reader, now time.Time) {
 			continue
 		}
 		x := &t.retries[i]
-		if x.seen = now; m.Failures > x.count {
+		x.seen = now
+		if m.Failures > x.count {
 			x.count, x.gap, x.last = m.Failures, max(x.gap, now.Sub(x.last)), now
 		}
 	}

@@ -47,7 +47,9 @@ var limited = on(Queue, Topic, Group, Exchange, Query, Connector, Mirror)
 func (r *Rule) Validate() error {
 	o := r.Object
 	switch {
-	case slices.ContainsFunc([]string{o.Name, o.Stream, r.Reason}, func(s string) bool { return len(s) > MaxRuleText || !utf8.ValidString(s) }):
+	case slices.ContainsFunc([]string{o.Name, o.Stream, r.Reason}, func(s string) bool {
+		return len(s) > MaxRuleText || !utf8.ValidString(s)
+	}):
 		return fmt.Errorf("a name or a reason is at most %d bytes of UTF-8", MaxRuleText)
 	case !slices.ContainsFunc(Catalogue, func(e Entry) bool { return o.Kind != Check && slices.Contains(e.Kinds, o.Kind) }):
 		return fmt.Errorf("%q is no kind of object: write KIND/NAME, such as queue/mails or group/billing", o.Kind)

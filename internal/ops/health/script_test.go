@@ -60,19 +60,25 @@ func (w *world) do(c *script.Command) string {
 		if i < 0 {
 			i, w.flows = len(w.flows), append(w.flows, &flow{reader: Reader{Object: o, Partition: partition}, settings: map[string]int64{}})
 		}
-		if w.flows[i].configure(c, w.now); o.Kind != Queue {
+		w.flows[i].configure(c, w.now)
+		if o.Kind != Queue {
 			w.flows[i].reader.Topic = "orders"
 		}
 	case "dead-letters":
 		w.fixed.DeadLetters = []DeadLetters{{
-			Object: objectOf(c, c.Args[0]), Failed: c.Int("failed", 0), Consumers: c.Int("consumers", 0), Retries: c.Int("retries", 0) > 0, Sources: c.Args[1:],
+			Object:    objectOf(c, c.Args[0]),
+			Failed:    c.Int("failed", 0),
+			Consumers: c.Int("consumers", 0),
+			Retries:   c.Int("retries", 0) > 0,
+			Sources:   c.Args[1:],
 		}}
 		if c.Int("rejected", 0) > 0 {
 			w.fixed.DeadLetters[0].Latest = Failure{Source: c.Args[1], Reason: "was rejected", At: w.now}
 		}
 	case "exchange":
 		o := objectOf(c, "exchange/"+c.Args[0])
-		if w.dropping[o] = c.Args[1:]; len(w.fixed.Unroutable) == 0 {
+		w.dropping[o] = c.Args[1:]
+		if len(w.fixed.Unroutable) == 0 {
 			w.fixed.Unroutable = []Unroutable{{Object: o, Direct: c.Int("direct", 1) > 0}}
 		}
 		w.fixed.Unroutable[0].Routable = c.Int("routable", 0) > 0
@@ -122,7 +128,12 @@ func (w *world) rule(c *script.Command) string {
 }
 
 func (w *world) observe() *Observations {
-	o := &Observations{Conditions: w.fixed.Conditions, Losses: slices.Clone(w.fixed.Losses), DeadLetters: w.fixed.DeadLetters, Unroutable: w.fixed.Unroutable}
+	o := &Observations{
+		Conditions:  w.fixed.Conditions,
+		Losses:      slices.Clone(w.fixed.Losses),
+		DeadLetters: w.fixed.DeadLetters,
+		Unroutable:  w.fixed.Unroutable,
+	}
 	for _, f := range w.flows {
 		f.observe(o, w.history, w.now)
 	}
@@ -136,7 +147,8 @@ func (w *world) run(c *script.Command) (out string) {
 	for w.now.Sub(began) < time.Duration(minutes)*time.Minute {
 		w.now = w.now.Add(Interval)
 		for _, f := range w.flows {
-			if f.step(w.now); at("restart") || at("failover") {
+			f.step(w.now)
+			if at("restart") || at("failover") {
 				f.reader.Deliveries, f.reader.Redeliveries = 0, 0
 			}
 		}
@@ -170,7 +182,8 @@ func (w *world) changes(found []Finding) string {
 		}
 		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %s in %s: %s %s", state, f.Code, f.Check, f.Object, f.Cause)))
 	}
-	if slices.Sort(lines); slices.Equal(lines, w.shown) {
+	slices.Sort(lines)
+	if slices.Equal(lines, w.shown) {
 		return ""
 	}
 	w.shown = lines
@@ -185,7 +198,9 @@ func (w *world) check(c *script.Command) string {
 	}
 	j.Findings = Judge(w.observe(), w.history, w.rules, &j.Request, w.now)
 	report := j.Report(func(Object) bool { return c.Int("reads", 1) > 0 })
-	out := strings.TrimSpace(fmt.Sprintf("check %s: healthy %t, %s %s", c.Args[0], report.Healthy, report.Checks[0].Status, report.Checks[0].Message)) + "\n"
+	out := strings.TrimSpace(fmt.Sprintf("check %s: healthy %t, %s %s",
+		c.Args[0], report.Healthy, report.Checks[0].Status, report.Checks[0].Message)) +
+		"\n"
 	for _, f := range report.Checks[0].Findings {
 		out += fmt.Sprintf("  evidence: %v\n  next: %s\n", f.Evidence, f.Remedy)
 	}
@@ -196,7 +211,8 @@ func TestCatalogue(t *testing.T) {
 	kinds := 0
 	for i := range Catalogue {
 		e := &Catalogue[i]
-		if kinds += len(e.Kinds); e.Severity == Critical && e.Scope() != Broker {
+		kinds += len(e.Kinds)
+		if e.Severity == Critical && e.Scope() != Broker {
 			t.Errorf("%s is critical, but concerns applications", e.Code)
 		}
 		if !strings.HasSuffix(e.Meaning, ".") || !strings.HasSuffix(e.Remedy, ".") || (e.Check == "") != slices.Equal(e.Kinds, on(Check)) {

@@ -13,7 +13,15 @@ func TestABurstThatDrainsIsCatchingUp(t *testing.T) {
 		var found []Finding
 		for round := range int64(30) {
 			done, age := round*perRound, time.Duration(round)*Interval
-			r := Reader{Object: Object{Kind: Group, Name: "g"}, Waiting: burst - done, Passed: done, Progress: done, Age: age, Measured: true, Consumers: 1}
+			r := Reader{
+				Object:    Object{Kind: Group, Name: "g"},
+				Waiting:   burst - done,
+				Passed:    done,
+				Progress:  done,
+				Age:       age,
+				Measured:  true,
+				Consumers: 1,
+			}
 			found = Judge(&Observations{Complete: true, Readers: []Reader{r}}, h, nil, &Request{}, start.Add(age))
 		}
 		if len(found) != 1 || found[0].Cause != want {

@@ -57,7 +57,8 @@ func (j *judge) unroutable(u *Unroutable) {
 	if u.Direct {
 		for _, k := range j.history.droppedKeysOf(u, j.now) {
 			if lasted := k.last.Sub(k.first); lasted >= limit && recent(k.last) {
-				text := fmt.Sprintf(" has kept dropping one routing key for %s, most recently %s (%d dropped in all)", span(lasted), j.ago(k.last), u.Dropped)
+				text := fmt.Sprintf(" has kept dropping one routing key for %s, most recently %s (%d dropped in all)",
+					span(lasted), j.ago(k.last), u.Dropped)
 				j.add(condition(k.key, text), k.first)
 				return
 			}

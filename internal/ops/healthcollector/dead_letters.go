@@ -25,7 +25,9 @@ func observeDeadLetters(ctx context.Context, c *round) (string, error) {
 	if err := c.deadLetterSources(ctx); err != nil {
 		return "", fmt.Errorf("checking dead letters: %w", err)
 	}
-	shares, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { c.broker.ShareGroups.SurveyShares(c.Name, done) })
+	shares, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) {
+		c.broker.ShareGroups.SurveyShares(c.Name, done)
+	})
 	if err != nil {
 		return "", fmt.Errorf("checking share groups: %w", err)
 	}
@@ -69,7 +71,8 @@ func (c *round) deadLetterSources(ctx context.Context) error {
 			continue
 		}
 		if target := ops.MissingTarget(c.broker, first); target != "" {
-			c.add(health.DeadLetterTargetMissing, o, "the dead-letter %s of %q in vhost %q does not exist: %s", target, o.Name, o.Vhost, ops.FateOfDeadLetters(first))
+			c.add(health.DeadLetterTargetMissing, o, "the dead-letter %s of %q in vhost %q does not exist: %s",
+				target, o.Name, o.Vhost, ops.FateOfDeadLetters(first))
 		}
 		for _, p := range all[i].parts {
 			if p.stats.DeadLettering == 0 {
@@ -147,7 +150,8 @@ func (c *round) surveyTargets(ctx context.Context) (all []target, _ error) {
 		}
 		x := target{queue: q, chained: isChained(q, sources)}
 		x.Object, x.Retries = topicObject(t), retries(q, sources)
-		if all = append(all, x); surveyed[q] == nil {
+		all = append(all, x)
+		if surveyed[q] == nil {
 			unsurveyed = append(unsurveyed, q)
 		}
 	}
@@ -157,7 +161,8 @@ func (c *round) surveyTargets(ctx context.Context) (all []target, _ error) {
 	for i := range all {
 		t := &all[i]
 		stats := t.queue.Stats()
-		if t.Consumers = stats.Consumers; stats.Ready <= 0 || !t.Parks() {
+		t.Consumers = stats.Consumers
+		if stats.Ready <= 0 || !t.Parks() {
 			continue
 		}
 		var sources []*consumed
@@ -178,7 +183,10 @@ func (c *round) surveyTargets(ctx context.Context) (all []target, _ error) {
 
 // failureReasons has the values of health.Failure.Reason.
 var failureReasons = map[removal.Reason]string{
-	removal.Rejected: "was rejected", removal.DeliveryLimit: "reached the delivery limit", removal.Expired: "expired", removal.MaxLength: "exceeded the max length",
+	removal.Rejected:      "was rejected",
+	removal.DeliveryLimit: "reached the delivery limit",
+	removal.Expired:       "expired",
+	removal.MaxLength:     "exceeded the max length",
 }
 
 // findLatest sets Latest from the histories of the sources that countFailed has named.
@@ -211,7 +219,8 @@ func (c *round) countFailed(t *target, stats queues.QueueStats, sources []*consu
 	for _, q := range sources {
 		n, waited := ops.DeadLettered(q.parts[0].account, q.use)
 		delayed += waited
-		if state.failures += n; n > 0 {
+		state.failures += n
+		if n > 0 {
 			t.Sources = append(t.Sources, q.object.Name)
 		}
 		delays[q.object.Name] = !q.use.Consumed
@@ -236,7 +245,8 @@ func (c *round) countFailed(t *target, stats queues.QueueStats, sources []*consu
 		}
 		count.letterState = state
 	}
-	if c.counts[t.queue.ID()], t.Failed = count, count.failed; state.failures > 0 {
+	c.counts[t.queue.ID()], t.Failed = count, count.failed
+	if state.failures > 0 {
 		t.Unread = count.unread
 	}
 	return nil

@@ -59,7 +59,8 @@ func (c *round) queueFlows(ctx context.Context) error {
 			r.Outcomes.Retrying = retrying[p.queue]
 			if p.hasLeases() {
 				l, known := leased[p.queue]
-				if r.Leased, r.LeasesUnknown = l.leased, !known; parked[p.queue] == 0 {
+				r.Leased, r.LeasesUnknown = l.leased, !known
+				if parked[p.queue] == 0 {
 					r.Returned = l.returned
 				}
 			}
@@ -91,7 +92,8 @@ func (c *round) renewTopics(ctx context.Context, all []consumed) error {
 // addWithheld adds the records that an open transaction keeps from a topic's workers. A queue's stats omit them.
 func (c *round) addWithheld(r *health.Reader, q *queues.Queue) {
 	bounds, _ := q.Partition().LastBounds()
-	if c.findTransaction(r, q.Partition(), int64(bounds.Stable)); r.Blocked {
+	c.findTransaction(r, q.Partition(), int64(bounds.Stable))
+	if r.Blocked {
 		r.Waiting = int64(bounds.High - bounds.Stable)
 		age, err := c.node.Meter().Age(q, bounds.Stable)
 		setAge(r, age, err)
@@ -166,7 +168,11 @@ func (c *round) unroutable() (found bool) {
 				continue
 			}
 			u := health.Unroutable{
-				Object: o, Direct: x.Name == "" || x.Type == "direct", Dropped: counts.Messages[unroutable.Dropped], Key: counts.Key, At: time.UnixMilli(counts.Time),
+				Object:  o,
+				Direct:  x.Name == "" || x.Type == "direct",
+				Dropped: counts.Messages[unroutable.Dropped],
+				Key:     counts.Key,
+				At:      time.UnixMilli(counts.Time),
 			}
 			if u.Direct {
 				router := c.broker.Queues.NewRouter(vhost)

@@ -81,7 +81,8 @@ func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 	case g.Kind == ops.Share || g.Rebalancing || p.Member != "":
 		r.Consumers = int64(len(g.Members))
 	}
-	if r.Commits = g.Kind == ops.Kafka; r.Commits && len(g.Members) == 0 {
+	r.Commits = g.Kind == ops.Kafka
+	if r.Commits && len(g.Members) == 0 {
 		r.EmptyGeneration = g.Generation
 	}
 	r.Deliveries = r.Progress // consumers that assign partitions to themselves show only by their commits
@@ -90,11 +91,13 @@ func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 	}
 	due, age, err := r.Passed, p.Behind, p.AgeError
 	if r.Found > 0 && slices.ContainsFunc(g.Positions, func(p ops.Position) bool { return !p.NoCommit }) {
-		if due += r.Found; r.Found < r.Waiting && err == nil {
+		due += r.Found
+		if r.Found < r.Waiting && err == nil {
 			r.AgeAfterFound, err = c.node.Meter().Age(c.broker.QueueOf(p.Log), record.Offset(due))
 		}
 	}
-	if setAge(&r, age, err); r.Waiting == 0 {
+	setAge(&r, age, err)
+	if r.Waiting == 0 {
 		r.Found = 0
 	} else {
 		c.findTransaction(&r, p.Log, due)
@@ -106,7 +109,8 @@ func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 func (c *round) groupLosses(g *ops.Group) {
 	o := groupObject(g.GroupID)
 	if g.PendingTrimmed { // within the limit, its consumer may still acknowledge it
-		x := condition(health.MessagesLost, o, "%q has lost the oldest of its %d pending entries (trimmed before acknowledgement)", g.GroupID, g.Pending)
+		x := condition(health.MessagesLost, o, "%q has lost the oldest of its %d pending entries (trimmed before acknowledgement)",
+			g.GroupID, g.Pending)
 		x.Cause, x.Amount = health.PendingTrimmed, 1
 		c.Delays = append(c.Delays, health.Delay{Condition: x, For: g.PendingFor})
 	}
@@ -114,7 +118,8 @@ func (c *round) groupLosses(g *ops.Group) {
 		l := c.addMissed(g, g.Missed)
 		for i := range g.Positions {
 			if p := &g.Positions[i]; p.Missed > 0 {
-				if l.Ongoing = l.Ongoing || p.BelowStart; p.MissedAt.After(l.At) {
+				l.Ongoing = l.Ongoing || p.BelowStart
+				if p.MissedAt.After(l.At) {
 					l.At = p.MissedAt
 				}
 				if len(l.Evidence) == 0 {

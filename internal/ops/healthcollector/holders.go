@@ -170,7 +170,9 @@ func (c *round) holderOf(ctx context.Context, o health.Object, l *health.Lease) 
 		return none
 	}
 	q := c.broker.QueueOf(t.Partitions[l.Partition])
-	all, err := broker.AwaitValueContext(ctx, func(done func([]queues.Status, error)) { q.Statuses([]record.Offset{record.Offset(l.Offset)}, done) })
+	all, err := broker.AwaitValueContext(ctx, func(done func([]queues.Status, error)) {
+		q.Statuses([]record.Offset{record.Offset(l.Offset)}, done)
+	})
 	if err != nil {
 		return none
 	}

@@ -28,7 +28,8 @@ func jobObject(kind health.Kind, tenant, name string) (_ health.Object, in strin
 func observeQueries(_ context.Context, c *round) (string, error) {
 	all, running := c.queries(), 0
 	for _, q := range all {
-		if c.query(q); q.State == sql.Running {
+		c.query(q)
+		if q.State == sql.Running {
 			running++
 		}
 	}
@@ -61,7 +62,9 @@ func (c *round) query(q sql.TenantQuery) {
 	case q.Status.Suspended != "":
 		c.add(health.QuerySuspended, o, "%s: %s", name, q.Status.Suspended)
 	case q.Status.Lag > 0:
-		stuck := health.Stall{Condition: condition(health.QueryStuck, o, "%s has been stuck for %s with a lag of %d", name, health.Lasting, q.Status.Lag)}
+		stuck := health.Stall{
+			Condition: condition(health.QueryStuck, o, "%s has been stuck for %s with a lag of %d", name, health.Lasting, q.Status.Lag),
+		}
 		stuck.Cause = health.Hung
 		for _, p := range q.Status.Partitions {
 			stuck.Position += int64(p.Next)
@@ -87,7 +90,8 @@ func (c *round) queryReaders() (found bool) {
 			l := c.addLoss(health.ResultsWrong, o, 0, "%s: %s", q.ID+in, q.Warning)
 			l.Cause, l.Ongoing, l.Check = health.IncompleteTable, true, "flows"
 		}
-		if found = true; q.State == sql.Failed || q.Status == nil || q.Status.Unknown > 0 || q.Status.Suspended != "" {
+		found = true
+		if q.State == sql.Failed || q.Status == nil || q.Status.Unknown > 0 || q.Status.Suspended != "" {
 			continue
 		}
 		slowest := map[*shard.Partition]int64{} // a self-join reads a partition twice
@@ -118,7 +122,8 @@ func (c *round) sinkReaders(ctx context.Context) (found bool, _ error) {
 		if !c.selects(x.Name()) || x.State() == rest.Deleted {
 			continue
 		}
-		if found = true; x.State() == rest.Failed {
+		found = true
+		if x.State() == rest.Failed {
 			continue
 		}
 		positions, err := service.SinkPositions(ctx, x)
@@ -151,11 +156,19 @@ func (c *round) jobReader(o health.Object, p connect.SinkPosition, paused bool) 
 		return
 	}
 	bounds, _ := log.LastBounds()
-	r := health.Reader{Object: o, Topic: t.Name, Partition: log.Number(), Use: health.Use{Paused: paused}, Passed: max(next, int64(bounds.Start)), Progress: next}
+	r := health.Reader{
+		Object:    o,
+		Topic:     t.Name,
+		Partition: log.Number(),
+		Use:       health.Use{Paused: paused},
+		Passed:    max(next, int64(bounds.Start)),
+		Progress:  next,
+	}
 	if !paused {
 		r.Consumers = 1
 	}
-	if r.Waiting = max(int64(bounds.High)-r.Passed, 0); r.Waiting > 0 {
+	r.Waiting = max(int64(bounds.High)-r.Passed, 0)
+	if r.Waiting > 0 {
 		age, err := c.node.Meter().Age(c.broker.QueueOf(log), record.Offset(r.Passed))
 		setAge(&r, age, err)
 		c.findTransaction(&r, log, r.Passed)
@@ -183,7 +196,8 @@ func observeConnectors(ctx context.Context, c *round) (string, error) {
 		} else {
 			states[state]++
 		}
-		if st.Problems = slices.DeleteFunc(st.Problems, connect.IsStaleCopy); len(st.Problems) == 0 { // sinkReaders adds those
+		st.Problems = slices.DeleteFunc(st.Problems, connect.IsStaleCopy)
+		if len(st.Problems) == 0 { // sinkReaders adds those
 			continue
 		}
 		o, in := jobObject(health.Connector, connectors[i].Tenant(), st.Name)
@@ -199,5 +213,6 @@ func observeConnectors(ctx context.Context, c *round) (string, error) {
 			c.add(health.ConnectorAtRisk, o, "%s", text).Evidence = others
 		}
 	}
-	return fmt.Sprintf("%d running, %d starting, %d paused or stopped", states["running"], states["starting"], states["paused"]+states["stopped"]), nil
+	return fmt.Sprintf("%d running, %d starting, %d paused or stopped",
+		states["running"], states["starting"], states["paused"]+states["stopped"]), nil
 }

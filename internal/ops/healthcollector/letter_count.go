@@ -70,7 +70,8 @@ func countDeadLetters(q *queues.Queue, ready int64, failed func(*record.Record) 
 		}
 		bytes += r.Buffered()
 		for rec := r.Take(); rec != nil; rec = r.Take() {
-			if records++; failed(rec) {
+			records++
+			if failed(rec) {
 				n.failed++
 			}
 		}
@@ -78,7 +79,8 @@ func countDeadLetters(q *queues.Queue, ready int64, failed func(*record.Record) 
 	if n.failed == records && records > 0 {
 		return letterCount{failed: ready, pure: true}, nil
 	}
-	if n.failed = min(n.failed, ready); !whole { // otherwise the missing messages were consumed meanwhile
+	n.failed = min(n.failed, ready)
+	if !whole { // otherwise the missing messages were consumed meanwhile
 		n.unread = max(ready-records, 0)
 	}
 	return n, nil

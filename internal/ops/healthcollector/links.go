@@ -44,7 +44,8 @@ func observeShovels(_ context.Context, c *round) (string, error) {
 	}
 	for i := range links {
 		if l := &links[i]; l.Problem() != "" {
-			c.add(health.LinkStopped, health.Object{Kind: health.Shovel, Vhost: l.Vhost, Name: l.Name}, "%q in vhost %q has stopped (%s)", l.Name, l.Vhost, l.Problem())
+			c.add(health.LinkStopped, health.Object{Kind: health.Shovel, Vhost: l.Vhost, Name: l.Name}, "%q in vhost %q has stopped (%s)",
+				l.Name, l.Vhost, l.Problem())
 		}
 	}
 	return summarizeLinks(links), nil
@@ -54,7 +55,8 @@ func observeShovels(_ context.Context, c *round) (string, error) {
 func observeFederation(ctx context.Context, c *round) (string, error) {
 	links, err := c.linksOf(federation.Upstream)
 	refused := federation.Refused(ctx, c.broker)
-	if err = cmp.Or(err, ctx.Err()); err != nil && len(refused) == 0 {
+	err = cmp.Or(err, ctx.Err())
+	if err != nil && len(refused) == 0 {
 		return "", fmt.Errorf("checking federation links: %w", err)
 	}
 	object := func(vhost, upstream string) health.Object {
@@ -74,7 +76,8 @@ func observeFederation(ctx context.Context, c *round) (string, error) {
 		if l := &links[i]; l.Problem() != "" {
 			add(l.Federated, l.Vhost, l.Name, l.Problem())
 		} else if l.Warning != "" {
-			c.add(health.LinkOutdated, object(l.Vhost, l.Name), "%q in vhost %q is federated from %q, but %s", l.Federated, l.Vhost, l.Name, l.Warning)
+			c.add(health.LinkOutdated, object(l.Vhost, l.Name), "%q in vhost %q is federated from %q, but %s",
+				l.Federated, l.Vhost, l.Name, l.Warning)
 		}
 	}
 	return summarizeLinks(links), nil
@@ -88,7 +91,8 @@ func observeMirrors(ctx context.Context, c *round) (string, error) {
 	states, inactive := map[string]int{}, ""
 	for _, m := range all {
 		states[m.State]++
-		if c.mirror(m); len(m.Jobs) > 0 {
+		c.mirror(m)
+		if len(m.Jobs) > 0 {
 			inactive += fmt.Sprintf("; %s keeps inactive copies of %s", m.Name, mirrors.ListJobs(m.Jobs))
 		}
 	}

@@ -42,7 +42,9 @@ func (c *round) findTransaction(r *health.Reader, log *shard.Partition, next int
 func (c *round) nameTransactions(ctx context.Context) map[int64]string {
 	names := map[int64]string{}
 	for _, id := range c.silent().Answering(c.broker) {
-		open, _ := broker.AwaitValueContext(ctx, func(done func([]coordinator.OpenTransaction, error)) { c.broker.Groups.OpenTransactions(id, done) })
+		open, _ := broker.AwaitValueContext(ctx, func(done func([]coordinator.OpenTransaction, error)) {
+			c.broker.Groups.OpenTransactions(id, done)
+		})
 		for _, t := range open {
 			names[t.Producer] = t.ID
 		}
@@ -56,7 +58,8 @@ func allowBatching(r *health.Reader, p connect.SinkPosition) {
 	if r.Blocked || p.Batching == 0 {
 		return
 	}
-	if r.Batching = p.Batching; p.ReadAll {
+	r.Batching = p.Batching
+	if p.ReadAll {
 		r.Age = 0
 	}
 }

@@ -91,7 +91,8 @@ func (c *round) workerLosses() error {
 
 func (c *round) addUndeliverable(o health.Object, source string, a *removal.Account) {
 	if n := a.Removed.With(removal.Undeliverable); n > 0 {
-		c.addLoss(health.DeadLettersDropped, o, n, "%s has dropped %d (dead letters without a target)", source, n).At = ops.TimeOf(a.UndeliverableAt)
+		c.addLoss(health.DeadLettersDropped, o, n, "%s has dropped %d (dead letters without a target)",
+			source, n).At = ops.TimeOf(a.UndeliverableAt)
 	}
 }
 
@@ -138,7 +139,9 @@ func (c *round) topicLosses(vhost string, t *sns.Topic) {
 	if n == 0 && counts.OvertakenAt == 0 {
 		return
 	}
-	subscriptions := slices.DeleteFunc(c.broker.SNS.Subscriptions(t), func(s sns.Subscription) bool { return !c.selects(t.Name) && s.Queue != c.Name })
+	subscriptions := slices.DeleteFunc(c.broker.SNS.Subscriptions(t), func(s sns.Subscription) bool {
+		return !c.selects(t.Name) && s.Queue != c.Name
+	})
 	if !c.selects(t.Name) && len(subscriptions) == 0 {
 		return
 	}
@@ -188,10 +191,12 @@ func (c *round) multiLosses(ctx context.Context) error {
 	for _, o := range overlaps {
 		pairs, latest = append(pairs, fmt.Sprintf("%d and %d", uint64(o.First), uint64(o.Second))), max(latest, o.Minute)
 	}
-	if slices.Sort(pairs); len(pairs) > 0 {
+	slices.Sort(pairs)
+	if len(pairs) > 0 {
 		const text = "Redis transactions were not isolated between nodes %s, which had no connection, last at %s UTC " +
 			"(if their clients share keys, writes may be lost or repeated: check those keys and the network)"
-		c.addLoss(health.MultiNotIsolated, health.WholeCluster, 0, text, strings.Join(slices.Compact(pairs), ", "), ops.TimeOf(latest).UTC().Format("15:04")).Ongoing = true
+		c.addLoss(health.MultiNotIsolated, health.WholeCluster, 0, text,
+			strings.Join(slices.Compact(pairs), ", "), ops.TimeOf(latest).UTC().Format("15:04")).Ongoing = true
 	}
 	return cmp.Or(keysErr, splitsErr, err, c.unfinishedMultis(ctx))
 }
@@ -205,10 +210,12 @@ func (c *round) unfinishedMultis(ctx context.Context) error {
 	}
 	now := c.node.Meter().Now()
 	open, err := broker.AwaitValueContext(ctx, c.broker.Intents.List)
-	if open = slices.DeleteFunc(open, func(o intent.Open) bool { return now.Sub(ops.TimeOf(o.Progressed)) < intents.StallTime }); len(open) > 0 {
+	open = slices.DeleteFunc(open, func(o intent.Open) bool { return now.Sub(ops.TimeOf(o.Progressed)) < intents.StallTime })
+	if len(open) > 0 {
 		oldest := slices.MinFunc(open, func(a, b intent.Open) int { return cmp.Compare(a.Progressed, b.Progressed) })
 		const text = "stalled Redis transactions: %d; one of node %d last wrote at %s"
-		c.addLoss(health.MultiDelayed, health.WholeCluster, int64(len(open)), text, len(open), uint64(oldest.Node), ops.TimeOf(oldest.Progressed).UTC().Format(time.RFC3339)).Ongoing = true
+		c.addLoss(health.MultiDelayed, health.WholeCluster, int64(len(open)), text, len(open),
+			uint64(oldest.Node), ops.TimeOf(oldest.Progressed).UTC().Format(time.RFC3339)).Ongoing = true
 	}
 	return cmp.Or(skippedErr, err)
 }

@@ -47,7 +47,8 @@ func (c *round) disk(h shard.Health) (summary string) {
 		c.add(health.DiskLow, c.self, "%s: messages will be refused below %s", free, display.Size(h.FullBelow))
 	}
 	if h.Unreadable {
-		c.add(health.DataUnreadable, c.self, "data in %s is damaged and cannot be read (damaged files: %d); see docs/operate/damage.md", h.FirstDamaged, h.Damaged)
+		c.add(health.DataUnreadable, c.self, "data in %s is damaged and cannot be read (damaged files: %d); see docs/operate/damage.md",
+			h.FirstDamaged, h.Damaged)
 	} else if h.Damaged > 0 {
 		c.add(health.DataDamaged, c.self, "%s is damaged and is being repaired (damaged files: %d); check the disk", h.FirstDamaged, h.Damaged)
 	}
@@ -70,7 +71,8 @@ func observeMemory(_ context.Context, c *round) (string, error) {
 
 // memory takes nil for a node without jobs.
 func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
-	if summary = display.Size(m.Used) + " used"; m.Limit > 0 {
+	summary = display.Size(m.Used) + " used"
+	if m.Limit > 0 {
 		summary += " of " + display.Size(m.Limit)
 	}
 	var suspended []job.Usage
@@ -98,10 +100,12 @@ func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
 // items adds each limit of items that is 90 % reached. Sizes are in bytes; a limit of 0 is none.
 func (c *round) items(used, limit, largestSet int64) {
 	if limit > 0 && used >= limit-limit/10 {
-		c.add(health.ItemsNearLimit, c.self, "Redis strings, sorted sets, DynamoDB items and MQTT state take %s of their %s", display.Size(uint64(used)), display.Size(uint64(limit)))
+		c.add(health.ItemsNearLimit, c.self, "Redis strings, sorted sets, DynamoDB items and MQTT state take %s of their %s",
+			display.Size(uint64(used)), display.Size(uint64(limit)))
 	}
 	if largestSet >= item.MaxSetBytes-item.MaxSetBytes/10 {
-		c.add(health.ItemsNearLimit, c.self, "a sorted set takes %s of its %s (see 'polylog sorted-set list')", display.Size(uint64(largestSet)), display.Size(item.MaxSetBytes))
+		c.add(health.ItemsNearLimit, c.self, "a sorted set takes %s of its %s (see 'polylog sorted-set list')",
+			display.Size(uint64(largestSet)), display.Size(item.MaxSetBytes))
 	}
 }
 
@@ -132,7 +136,8 @@ func observePlacement(_ context.Context, c *round) (string, error) {
 
 func (c *round) placement(s *membership.Status) (summary string) {
 	if n := s.UnderReplicated(); n > 0 {
-		c.add(health.ShardsUnderReplicated, health.WholeCluster, "%d of %d shards have fewer than three living replicas", n, len(s.Shards)).Amount = int64(n)
+		c.add(health.ShardsUnderReplicated, health.WholeCluster, "%d of %d shards have fewer than three living replicas",
+			n, len(s.Shards)).Amount = int64(n)
 	}
 	moves := cluster.DescribeMoves(s)
 	blocked := map[string][]record.ShardID{} // by the obstacle
@@ -157,7 +162,8 @@ func observeClock(_ context.Context, c *round) (string, error) {
 
 func observeTier(_ context.Context, c *round) (string, error) {
 	t, found := storage.ObserveTier(c.node)
-	if c.Conditions = append(c.Conditions, found...); !t.Enabled {
+	c.Conditions = append(c.Conditions, found...)
+	if !t.Enabled {
 		return "no object storage", nil
 	}
 	return fmt.Sprintf("%s in %s", display.Size(uint64(t.Bytes)), t.URL), nil
@@ -165,7 +171,8 @@ func observeTier(_ context.Context, c *round) (string, error) {
 
 func observeBackup(_ context.Context, c *round) (string, error) {
 	b, found := storage.ObserveBackup(c.node)
-	if c.Conditions = append(c.Conditions, found...); !b.Enabled {
+	c.Conditions = append(c.Conditions, found...)
+	if !b.Enabled {
 		return "none, because there is no object storage", nil
 	}
 	return "the newest cut is from " + b.Newest.Format(time.RFC3339), nil
@@ -189,7 +196,8 @@ func observeSchemas(_ context.Context, c *round) (string, error) {
 
 func (c *round) schemas(u subject.Usage) (summary string) {
 	if what, used, limit := u.Fullest(); used >= limit-limit/5 {
-		c.add(health.RegistryNearLimit, health.WholeCluster, "the registry holds %d of at most %d %s; delete unused versions permanently", used, limit, what)
+		c.add(health.RegistryNearLimit, health.WholeCluster,
+			"the registry holds %d of at most %d %s; delete unused versions permanently", used, limit, what)
 	}
 	return fmt.Sprintf("%d versions", u.Versions)
 }

@@ -41,7 +41,9 @@ func wantPrefixes(t *testing.T, cases [][2]string) {
 // These states are hard to bring a server into.
 func TestResources(t *testing.T) {
 	disk := func(state store.HealthState, resumeAt uint64) string {
-		h := shard.Health{Health: store.Health{State: state, Err: errors.New("EIO"), Free: 5 << 20, Total: 3 << 30, FullBelow: 1 << 20, ResumeAt: resumeAt}}
+		h := shard.Health{
+			Health: store.Health{State: state, Err: errors.New("EIO"), Free: 5 << 20, Total: 3 << 30, FullBelow: 1 << 20, ResumeAt: resumeAt},
+		}
 		return judged("disk", func(c *round) string { return c.disk(h) })
 	}
 	items := func(used, limit, largestSet int64) string {
@@ -49,7 +51,11 @@ func TestResources(t *testing.T) {
 	}
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	certificates := func(days int) string {
-		all := []ops.Listener{{Protocol: "http"}, {Protocol: "amqp", Expires: now.AddDate(1, 0, 0)}, {Protocol: "kafka", Address: ":9093", Expires: now.AddDate(0, 0, days)}}
+		all := []ops.Listener{
+			{Protocol: "http"},
+			{Protocol: "amqp", Expires: now.AddDate(1, 0, 0)},
+			{Protocol: "kafka", Address: ":9093", Expires: now.AddDate(0, 0, days)},
+		}
 		return judged("certificates", func(c *round) string { return c.certificates(all, now) })
 	}
 	schemas := func(u subject.Usage) string { return judged("schemas", func(c *round) string { return c.schemas(u) }) }
@@ -147,7 +153,15 @@ func TestQueries(t *testing.T) {
 
 func TestWorkersAreExpectedUntilAPurge(t *testing.T) {
 	// Each letter is the fate of one message: a is acknowledged, p purged, and r deleted by retention.
-	for fates, want := range map[string]bool{"arrr": true, "rrr": false, "arrprrr": false, "arrparr": true, "aparprr": false, "ap": false, "pa": true} {
+	for fates, want := range map[string]bool{
+		"arrr":    true,
+		"rrr":     false,
+		"arrprrr": false,
+		"arrparr": true,
+		"aparprr": false,
+		"ap":      false,
+		"pa":      true,
+	} {
 		var ledger removal.Ledger
 		for i, fate := range fates {
 			if why, ok := map[rune]removal.Reason{'p': removal.Purged, 'r': removal.Retention}[fate]; ok {

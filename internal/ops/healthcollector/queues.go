@@ -35,7 +35,8 @@ func observeQueues(ctx context.Context, c *round) (string, error) {
 		}
 		if o, full := ops.OverflowOf(ctx, c.broker, p.queue, p.stats); full {
 			x := c.add(health.QueueFull, q.object, "%q in vhost %q is full and %s", q.object.Name, q.object.Vhost, o.Effect)
-			if x.Amount = p.stats.Ready; o.Harm == apitypes.HarmLoss {
+			x.Amount = p.stats.Ready
+			if o.Harm == apitypes.HarmLoss {
 				x.Code = health.QueueOverflowing
 			}
 			if p.queue.Settings().Overflow == lease.DropHead { // refusals stop publishers, whoever reads

@@ -61,7 +61,8 @@ func observeRecords(ctx context.Context, c *round) (string, error) {
 	asked, nodes := []record.NodeID{self}, 1
 	for i := range status.Nodes {
 		if n := &status.Nodes[i]; n.ID != self {
-			if nodes++; n.Reachable() {
+			nodes++
+			if n.Reachable() {
 				asked = append(asked, n.ID)
 			}
 		}

@@ -36,11 +36,29 @@ type collector func(ctx context.Context, c *round) (summary string, err error)
 // collectors has an entry for each of health.Checks. Everything that works in the background reports to one of them;
 // TestBackgroundWorkReportsToHealth fails for a kind that does not.
 var collectors = map[string]collector{
-	"ready": observeReady, "disk": observeDisk, "memory": observeMemory, "cluster": observeCluster, "placement": observePlacement,
-	"records": observeRecords, "clock": observeClock, "tier": observeTier, "backup": observeBackup, "certificates": observeCertificates,
-	"schemas": observeSchemas, "queries": observeQueries, "mirrors": observeMirrors, "connectors": observeConnectors, "shovels": observeShovels,
-	"federation": observeFederation, "redrives": observeRedrives, "permissions": observePermissions, "queues": observeQueues, "lag": observeLag,
-	"losses": observeLosses, "dead-letters": observeDeadLetters, "flows": observeFlows,
+	"ready":        observeReady,
+	"disk":         observeDisk,
+	"memory":       observeMemory,
+	"cluster":      observeCluster,
+	"placement":    observePlacement,
+	"records":      observeRecords,
+	"clock":        observeClock,
+	"tier":         observeTier,
+	"backup":       observeBackup,
+	"certificates": observeCertificates,
+	"schemas":      observeSchemas,
+	"queries":      observeQueries,
+	"mirrors":      observeMirrors,
+	"connectors":   observeConnectors,
+	"shovels":      observeShovels,
+	"federation":   observeFederation,
+	"redrives":     observeRedrives,
+	"permissions":  observePermissions,
+	"queues":       observeQueues,
+	"lag":          observeLag,
+	"losses":       observeLosses,
+	"dead-letters": observeDeadLetters,
+	"flows":        observeFlows,
 }
 
 // round is one collection of observations.
@@ -127,7 +145,8 @@ func (c *round) run(ctx context.Context) *health.Judgement {
 		}
 		summary, err := collectors[check.Name](ctx, c)
 		var missing notFound
-		if j.Summaries[check.Name] = summary; errors.As(err, &missing) {
+		j.Summaries[check.Name] = summary
+		if errors.As(err, &missing) {
 			c.add(health.NotFound, checkObject(check.Name), "%v", err)
 		} else if err != nil {
 			c.add(health.Unknown, checkObject(check.Name), "%v", err)
@@ -159,7 +178,11 @@ func notServing(n ops.Node, state ops.State, asked *Request) *health.Judgement {
 		}
 	}
 	now := time.Now()
-	return &health.Judgement{At: now, Request: asked.Request, Findings: health.Judge(&c.Observations, new(health.History), nil, &asked.Request, now)}
+	return &health.Judgement{
+		At:       now,
+		Request:  asked.Request,
+		Findings: health.Judge(&c.Observations, new(health.History), nil, &asked.Request, now),
+	}
 }
 
 // notFound is a collector's error if no object has the request's name.

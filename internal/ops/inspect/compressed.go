@@ -31,7 +31,8 @@ func compressionOf(rec *record.Record) compression {
 		if end := bytes.IndexAny(value, ":,"); end >= 0 { // Spring AMQP appends the character set
 			value = value[:end]
 		}
-		switch value = bytes.TrimSpace(value); {
+		value = bytes.TrimSpace(value)
+		switch {
 		case bytes.EqualFold(value, []byte("gzip")), bytes.EqualFold(value, []byte("x-gzip")):
 			return gzipped
 		case bytes.EqualFold(value, []byte("deflate")):
@@ -83,7 +84,8 @@ func (f *inflater) open(how compression, value []byte) (_ io.Reader, err error) 
 	if !errors.Is(err, zlib.ErrHeader) {
 		return f.zlib, err
 	}
-	if f.in.Reset(value); f.bare == nil {
+	f.in.Reset(value)
+	if f.bare == nil {
 		f.bare = flate.NewReader(&f.in)
 	}
 	return f.bare, f.bare.(flate.Resetter).Reset(&f.in, nil)

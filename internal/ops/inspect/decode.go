@@ -77,8 +77,10 @@ type Decoded struct {
 // Value decodes a record's value with the registered schema that it names. If there is none, or
 // that fails, it tries the schema that is attached to the topic or queue.
 func (d *Decoder) Value(rec *record.Record) (v Decoded) {
-	if v.Registered, v.JSON, v.Err = d.decodeByID(rec, schema.ValueIDHeader, rec.Value); v.Registered != nil {
-		if v.Format = FormatNames[schema.Format(v.Registered.Format)]; v.Err == nil {
+	v.Registered, v.JSON, v.Err = d.decodeByID(rec, schema.ValueIDHeader, rec.Value)
+	if v.Registered != nil {
+		v.Format = FormatNames[schema.Format(v.Registered.Format)]
+		if v.Err == nil {
 			return v
 		}
 	}

@@ -66,7 +66,8 @@ func TestChanges(t *testing.T) {
 		var changes []Change
 		got, err := doc, json.Unmarshal([]byte(c.changes), &changes)
 		for _, change := range changes {
-			if err = cmp.Or(err, change.Check()); err == nil {
+			err = cmp.Or(err, change.Check())
+			if err == nil {
 				got, err = change.Apply(got)
 			}
 		}

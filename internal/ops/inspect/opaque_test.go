@@ -23,7 +23,8 @@ func TestOpaqueValues(t *testing.T) {
 	} {
 		for _, value := range values {
 			var got Opaque
-			if got.count([]byte(value)); got != want {
+			got.count([]byte(value))
+			if got != want {
 				t.Errorf("%.40q counts as %+v, want %+v", value, got, want)
 			}
 		}

@@ -60,7 +60,8 @@ func (a anchor) isIn(b []byte) bool {
 		if a.startsWithin(b[at:], min(step, len(ends)-at)) {
 			return true
 		}
-		if at += step; at >= len(ends) {
+		at += step
+		if at >= len(ends) {
 			return false
 		}
 	}
@@ -87,7 +88,8 @@ func hasASCIIEscape(b []byte) bool {
 		if at < 0 {
 			return false
 		}
-		if b = b[at+1:]; len(b) > 3 && string(b[:3]) == "u00" && '2' <= b[3] && b[3] <= '7' {
+		b = b[at+1:]
+		if len(b) > 3 && string(b[:3]) == "u00" && '2' <= b[3] && b[3] <= '7' {
 			return true
 		}
 	}

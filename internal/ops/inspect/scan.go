@@ -37,7 +37,8 @@ func Forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Vi
 	if err != nil {
 		return err
 	}
-	if from = max(from, log.LogStartOffset()); from >= to {
+	from = max(from, log.LogStartOffset())
+	if from >= to {
 		return nil
 	}
 	_, err = among(ctx, q, []queues.Span{{First: from, Last: to - 1}}, fn)
@@ -122,7 +123,8 @@ func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn Visitor
 			room = need
 		}
 		more, oversize, err := r.FillWithin(room)
-		if need = oversize; oversize > 0 {
+		need = oversize
+		if oversize > 0 {
 			continue
 		}
 		if err != nil || !more {
@@ -130,7 +132,8 @@ func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn Visitor
 		}
 		for rec := r.Take(); rec != nil; rec = r.Take() {
 			for spans[0].Last < rec.Offset {
-				if spans = spans[1:]; len(spans) == 0 {
+				spans = spans[1:]
+				if len(spans) == 0 {
 					return true, nil
 				}
 			}

@@ -139,7 +139,8 @@ func (s *Search) Run(ctx context.Context, sources []Source, c *Cursor) (*Found, 
 	var unopened []*Source
 	for i := range sources {
 		x := &sources[i]
-		if r.sources[x.rank()] = x; x.rank() > c.opened {
+		r.sources[x.rank()] = x
+		if x.rank() > c.opened {
 			unopened = append(unopened, x)
 		}
 	}
@@ -150,7 +151,8 @@ func (s *Search) Run(ctx context.Context, sources []Source, c *Cursor) (*Found, 
 			unopened = unopened[1:]
 		} else {
 			p := c.open[0]
-			if c.open = c.open[1:]; r.turn(ctx, &p) {
+			c.open = c.open[1:]
+			if r.turn(ctx, &p) {
 				c.open = append(c.open, p)
 			}
 		}
@@ -323,11 +325,13 @@ func (r *run) searchWindow(ctx context.Context, x *Source, p *position) (reached
 			return
 		}
 		if before := d.tally; matches(rec) {
-			if found, talliesBefore = append(found, d.describe(rec, w.id, appended)), append(talliesBefore, before); len(found) > room {
+			found, talliesBefore = append(found, d.describe(rec, w.id, appended)), append(talliesBefore, before)
+			if len(found) > room {
 				found, talliesBefore, overflow = found[1:], talliesBefore[1:], true
 			}
 		}
-		if w.expanded = d.inflater.total; w.expanded > maxTurnInflated {
+		w.expanded = d.inflater.total
+		if w.expanded > maxTurnInflated {
 			d.inflater.limit = maxExcerpt
 		}
 	})
@@ -338,7 +342,8 @@ func (r *run) searchWindow(ctx context.Context, x *Source, p *position) (reached
 		p.gapsFrom, p.gapsTo = w.from, max(p.gapsTo, w.to)
 	}
 	counted := d.tally
-	if p.end = w.from; overflow { // the next run searches and counts the records before the matches again
+	p.end = w.from
+	if overflow { // the next run searches and counts the records before the matches again
 		p.end, counted = found[0].Offset, counted.since(talliesBefore[0])
 	} else {
 		fitting := float64(w.to-w.from) * turnBytes / float64(w.work()+1)

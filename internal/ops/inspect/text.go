@@ -29,14 +29,16 @@ func (n *needle) in(b []byte) bool {
 		return false
 	}
 	for depth := 0; ; depth++ {
-		if n.lower = toLower(n.lower, b); bytes.Contains(n.lower, n.want) {
+		n.lower = toLower(n.lower, b)
+		if bytes.Contains(n.lower, n.want) {
 			return true
 		}
 		if depth == maxEscapeDepth || bytes.IndexByte(b, '\\') < 0 {
 			return false
 		}
 		before := len(b)
-		if n.unescaped = unescape(n.unescaped[:0], b); len(n.unescaped) == before {
+		n.unescaped = unescape(n.unescaped[:0], b)
+		if len(n.unescaped) == before {
 			return false
 		}
 		b = n.unescaped
@@ -75,7 +77,8 @@ func toLower(dst, b []byte) []byte {
 			rest[0] = c
 		default:
 			var r rune
-			if r, read = utf8.DecodeRune(b); read == 1 {
+			r, read = utf8.DecodeRune(b)
+			if read == 1 {
 				rest[0] = c
 			} else {
 				written = utf8.EncodeRune(rest, unicode.ToLower(r))
@@ -114,7 +117,8 @@ func escapeAt(b []byte) (r rune, size int) {
 	}
 	if utf16.IsSurrogate(r) {
 		low, _ := codeUnitAt(b[unitLen:])
-		if r = utf16.DecodeRune(r, low); r != unicode.ReplacementChar {
+		r = utf16.DecodeRune(r, low)
+		if r != unicode.ReplacementChar {
 			return r, 2 * unitLen
 		}
 	}

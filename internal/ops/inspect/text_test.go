@@ -49,7 +49,8 @@ func TestToLower(t *testing.T) {
 			continue
 		}
 		text := "@AZ[`az{"[:r%8] + strings.Repeat(string(r), 9) + "Tail"
-		if buffer = toLower(buffer, []byte(text)); string(buffer) != strings.ToLower(text) {
+		buffer = toLower(buffer, []byte(text))
+		if string(buffer) != strings.ToLower(text) {
 			t.Fatalf("%q became %q", text, buffer)
 		}
 	}
@@ -62,7 +63,8 @@ func TestAnchorAtEveryPosition(t *testing.T) {
 		a := anchorOf([]byte(text))
 		for before := range 70 {
 			for after := range 70 {
-				if !a.mayBeIn([]byte(filler[:before]+strings.ToUpper(text)+filler[:after])) || a.mayBeIn([]byte(filler[:before]+"!"+text[1:]+filler[:after])) {
+				if !a.mayBeIn([]byte(filler[:before]+strings.ToUpper(text)+filler[:after])) ||
+					a.mayBeIn([]byte(filler[:before]+"!"+text[1:]+filler[:after])) {
 					t.Fatalf("%s between %d and %d bytes", text, before, after)
 				}
 			}

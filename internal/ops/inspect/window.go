@@ -103,7 +103,8 @@ func (w *window) visit(res *shard.Result, aborted []topic.Aborted, fn func(*reco
 		w.from = max(min(w.from, h.BaseOffset), w.floor)
 		w.bytes += int64(record.HeaderSize + len(body))
 		end, older := h.BaseOffset+record.Offset(h.LastOffsetDelta)+1, int64(run.LogTime) < w.since
-		if w.reachedSince = w.reachedSince || older; older || h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
+		w.reachedSince = w.reachedSince || older
+		if older || h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
 			w.invisible += int64(min(end, w.to) - max(h.BaseOffset, w.from))
 			return nil
 		}
@@ -117,7 +118,8 @@ func (w *window) visit(res *shard.Result, aborted []topic.Aborted, fn func(*reco
 				}
 				body = w.inflated
 			}
-			if w.ruledOut = !w.anchor.mayBeIn(body); w.ruledOut && !w.keepsRuledOut {
+			w.ruledOut = !w.anchor.mayBeIn(body)
+			if w.ruledOut && !w.keepsRuledOut {
 				w.records += int64(h.Count)
 				return nil
 			}

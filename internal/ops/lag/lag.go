@@ -90,7 +90,8 @@ func (p Partition) Progress() Progress {
 	}
 	at := Progress{Next: next, Lag: max(p.End-next, 0), Missed: p.Counted}
 	at.DeletedBacklog = p.DeletedBacklog + min(max(removedEnd-(p.CountedTo-p.Backlog), 0), p.Backlog)
-	if at.BelowStart = from >= 0 && from < removedEnd && (!p.Topic.Left || p.Assigned); at.BelowStart {
+	at.BelowStart = from >= 0 && from < removedEnd && (!p.Topic.Left || p.Assigned)
+	if at.BelowStart {
 		at.Missed += max(removedEnd-max(from, p.CountedTo), 0)
 	}
 	return at

@@ -85,7 +85,8 @@ func (j *InactiveJob) parameterKey() metadata.ParameterKey {
 // Store durably creates or replaces the document.
 func (j *InactiveJob) Store(n ops.Node, done func(error)) {
 	value, _ := json.Marshal(j) // it has only text, numbers and flags
-	n.Broker().Metadata.PutParameter(shard.NoClient, &metadata.Parameter{Key: j.parameterKey(), Value: value}, func(_ bool, err error) { done(err) })
+	n.Broker().Metadata.PutParameter(shard.NoClient,
+		&metadata.Parameter{Key: j.parameterKey(), Value: value}, func(_ bool, err error) { done(err) })
 }
 
 // Delete deletes the document. A missing one is no error.

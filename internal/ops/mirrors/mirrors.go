@@ -67,7 +67,8 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 		}
 		err = o.changeMirror(ctx, create)
 	default:
-		if err = o.changeMirror(ctx, &jobstate.SetOwner{ID: old.ID, Owner: owner}); err == nil {
+		err = o.changeMirror(ctx, &jobstate.SetOwner{ID: old.ID, Owner: owner})
+		if err == nil {
 			err = o.changeMirror(ctx, &jobstate.Replace{ID: old.ID, Spec: spec.Encode()})
 		}
 	}

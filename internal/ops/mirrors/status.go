@@ -67,7 +67,8 @@ func DescribeMirror(ctx context.Context, n ops.Node, s *mirror.Status) *apitypes
 		m.Registry = spec.Registry.URL
 	}
 	if i := s.Items; i != (mirror.ItemStatus{}) {
-		if m.Items = (&apitypes.MirrorItems{Copied: i.Copied, Refused: i.Refused, HeldBy: i.HeldBy}); i.At != 0 {
+		m.Items = &apitypes.MirrorItems{Copied: i.Copied, Refused: i.Refused, HeldBy: i.HeldBy}
+		if i.At != 0 {
 			m.Items.At = new(time.UnixMilli(i.At).UTC())
 		}
 	}

@@ -41,7 +41,9 @@ type mirrorAction struct {
 }
 
 // startMirrorAction chooses, among the named topics or else all, those that meet a condition.
-func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *apitypes.MirrorAction, concerns func(mirror.Topic) bool) (*mirrorAction, error) {
+func (o *Operator) startMirrorAction(
+	ctx context.Context, name string, asked *apitypes.MirrorAction, concerns func(mirror.Topic) bool,
+) (*mirrorAction, error) {
 	s, err := o.mirrorStatus(ctx, name)
 	if err != nil {
 		return nil, err
@@ -49,9 +51,14 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 	if i := o.firstUnmirrored(s, asked.Topics); i >= 0 {
 		return nil, ops.Errorf(ops.NotFound, "the mirror '%s' has no topic '%s'", name, asked.Topics[i])
 	}
-	return &mirrorAction{Operator: o, Status: s, asked: asked, chosen: slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
-		return !concerns(t.Topic) || len(asked.Topics) > 0 && (t.Tenant != o.Tenant || !slices.Contains(asked.Topics, t.Name))
-	})}, nil
+	return &mirrorAction{
+		Operator: o,
+		Status:   s,
+		asked:    asked,
+		chosen: slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
+			return !concerns(t.Topic) || len(asked.Topics) > 0 && (t.Tenant != o.Tenant || !slices.Contains(asked.Topics, t.Name))
+		}),
+	}, nil
 }
 
 // firstUnmirrored returns the index of the first name that is none of the mirror's topics, or -1.
@@ -70,7 +77,8 @@ func (o *Operator) awaitDiscovery(ctx context.Context, name string, topics []str
 		switch {
 		case err != nil:
 			return err
-		case s.Discovered, s.Job.State != jobstate.Running, s.Spec.Switch != mirror.NoSwitch, len(s.Topics) > 0 && o.firstUnmirrored(s, topics) < 0:
+		case s.Discovered, s.Job.State != jobstate.Running, s.Spec.Switch != mirror.NoSwitch,
+			len(s.Topics) > 0 && o.firstUnmirrored(s, topics) < 0:
 			return nil
 		}
 		select {
@@ -85,7 +93,9 @@ func (o *Operator) awaitDiscovery(ctx context.Context, name string, topics []str
 
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
 // The command and the function may be nil.
-func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
+func (a *mirrorAction) run(
+	ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error)),
+) (*apitypes.MirrorChange, error) {
 	result := &apitypes.MirrorChange{Topics: DescribeMirrorTopics(a.chosen, a.Job.State), Warnings: a.warnings}
 	if a.asked.DryRun {
 		return result, nil
@@ -140,7 +150,8 @@ func (o *Operator) PauseMirror(ctx context.Context, name string, asked *apitypes
 // topic that is named is no longer marked as unverified. Accepting a rollback retries no topic.
 func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
 	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool {
-		return closedTopic(t) && !asked.AcceptRollback && (t.Note.Stopped != "" || (asked.AcceptGaps || t.Note.Unverified) && len(asked.Topics) > 0)
+		return closedTopic(t) && !asked.AcceptRollback &&
+			(t.Note.Stopped != "" || (asked.AcceptGaps || t.Note.Unverified) && len(asked.Topics) > 0)
 	})
 	if err != nil {
 		return nil, err
@@ -209,7 +220,8 @@ func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apityp
 		whole, phase = mirror.NoSwitch, topic.Copying
 	case stopped >= 0:
 		t := &a.chosen[stopped]
-		return nil, ops.Errorf(ops.Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover", t.Name, t.Note.Stopped)
+		return nil, ops.Errorf(ops.Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover",
+			t.Name, t.Note.Stopped)
 	case a.Rollback.At != 0:
 		return nil, ops.Errorf(ops.Conflict, "%s", a.Rollback)
 	case lacking >= 0:
@@ -312,7 +324,8 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 			name, a.chosen[0].Name)
 	}
 	if jobs := InactiveJobsFrom(o.broker, a.Spec.Source.Cluster); len(jobs) > 0 && asked.DryRun {
-		a.warnings = append(a.warnings, "the last mirror of a source is deleted with the jobs that were not started: "+ListJobs(SummarizeJobs(jobs)))
+		a.warnings = append(a.warnings,
+			"the last mirror of a source is deleted with the jobs that were not started: "+ListJobs(SummarizeJobs(jobs)))
 	}
 	closedItems := o.node.Mirrors().ItemRefusal(uint64(a.Job.ID)) != nil
 	result, err := a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
@@ -329,7 +342,8 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 	}
 	if err == nil && !asked.DryRun {
 		var discarded []*InactiveJob
-		if discarded, err = DeleteOrphanedJobs(ctx, o.broker); len(discarded) > 0 {
+		discarded, err = DeleteOrphanedJobs(ctx, o.broker)
+		if len(discarded) > 0 {
 			result.Warnings = append(result.Warnings, "the copies of jobs that were not started are deleted: "+ListJobs(SummarizeJobs(discarded)))
 		}
 	}

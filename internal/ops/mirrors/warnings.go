@@ -34,7 +34,8 @@ func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 	topics := make([]*shard.Topic, len(a.chosen))
 	for i := range a.chosen {
 		t := &a.chosen[i]
-		if topics[i] = t.Topic.Topic; t.MissingRecords > 0 {
+		topics[i] = t.Topic.Topic
+		if t.MissingRecords > 0 {
 			a.warnings = append(a.warnings, fmt.Sprintf("'%s' opens %s", t.Name, t.Omission()))
 		}
 		if t.KeepsDeleted {

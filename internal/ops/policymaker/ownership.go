@@ -112,7 +112,8 @@ func (u *User) AuthorizeExisting(p *metadata.Parameter) error {
 func (u *User) objects(p *metadata.Parameter) (all []access.Resource) {
 	add := func(uris []*client.URI, queue, exchange string) {
 		for _, uri := range uris {
-			all = append(all, access.Resource{Tenant: uri.Vhost, Type: access.Topic, Name: queue}, u.Broker.Metadata.Frozen().PossibleSNSTopic(uri.Vhost, exchange))
+			all = append(all, access.Resource{Tenant: uri.Vhost, Type: access.Topic, Name: queue},
+				u.Broker.Metadata.Frozen().PossibleSNSTopic(uri.Vhost, exchange))
 		}
 	}
 	addUpstream := func(fields link.Fields) {

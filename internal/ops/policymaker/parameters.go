@@ -82,7 +82,8 @@ func (u *User) authorizeUpstreams(vhost string, selects func(*metadata.Parameter
 func (u *User) AuthorizeFederated(p *metadata.Parameter) error {
 	for _, policy := range u.policies(p.Tenant) {
 		if u.usedBy(policy)(p) && u.AuthorizeScope(policy) != nil {
-			return fmt.Errorf("policy '%s' can use %s '%s' for names on which user '%s' has a denial: ask an administrator", policy.Name, p.Component, p.Name, u.Who.Name)
+			return fmt.Errorf("policy '%s' can use %s '%s' for names on which user '%s' has a denial: ask an administrator",
+				policy.Name, p.Component, p.Name, u.Who.Name)
 		}
 	}
 	return nil
@@ -90,7 +91,9 @@ func (u *User) AuthorizeFederated(p *metadata.Parameter) error {
 
 // usedBy returns a function that reports whether a parameter is an upstream or set that a policy selects.
 func (u *User) usedBy(p *metadata.Policy) func(*metadata.Parameter) bool {
-	set := &metadata.Parameter{Key: metadata.ParameterKey{Component: federation.UpstreamSet, Tenant: p.Tenant, Name: p.Definition.Text("federation-upstream-set")}}
+	set := &metadata.Parameter{
+		Key: metadata.ParameterKey{Component: federation.UpstreamSet, Tenant: p.Tenant, Name: p.Definition.Text("federation-upstream-set")},
+	}
 	set.Value = u.Broker.Metadata.Parameter(set.Key)
 	return func(x *metadata.Parameter) bool {
 		if x.Component != federation.Upstream {

@@ -78,7 +78,8 @@ func (u *User) authorizeDestination(vhost string, to *shovel.Destination) error 
 	case to.Queue != nil:
 	case to.Exchange != nil:
 		return u.authorizeKey(access.Produce, vhost, *to.Exchange, to.Key)
-	case !u.Broker.Metadata.AccessSnapshot().PermitsAll(u.Who.Name, access.Produce, shard.TenantKey(vhost)), slices.ContainsFunc(u.denials(vhost), stopsWrites):
+	case !u.Broker.Metadata.AccessSnapshot().PermitsAll(u.Who.Name, access.Produce, shard.TenantKey(vhost)),
+		slices.ContainsFunc(u.denials(vhost), stopsWrites):
 		return fmt.Errorf("user '%s' may not write to every exchange in vhost '%s': give the shovel a dest-queue or dest-exchange", u.Who.Name, vhost)
 	}
 	return nil

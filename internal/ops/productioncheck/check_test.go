@@ -19,7 +19,11 @@ func soundReview(nodes int) *review {
 	r := new(review)
 	for id := 1; id <= nodes; id++ {
 		r.status.Nodes = append(r.status.Nodes, membership.NodeStatus{Node: &member.Node{ID: record.NodeID(id)}})
-		r.nodes = append(r.nodes, nodeSetup{Node: uint64(id), Setup: ops.Setup{RequireLogin: true, MemoryBytes: 10 << 30, OpenFiles: minOpenFiles}, RefuseAbove: 9 << 30})
+		r.nodes = append(r.nodes, nodeSetup{
+			Node:        uint64(id),
+			Setup:       ops.Setup{RequireLogin: true, MemoryBytes: 10 << 30, OpenFiles: minOpenFiles},
+			RefuseAbove: 9 << 30,
+		})
 	}
 	return r
 }

@@ -17,7 +17,9 @@ import (
 
 // reviewUsers does not judge the password of guest, who is admitted only where the check loopback fails.
 func reviewUsers(_ context.Context, r *review) []apitypes.ReviewFinding {
-	if slices.ContainsFunc(r.operator.broker.Metadata.AccessSnapshot().Users(), func(u *access.User) bool { return u.Name != access.GuestName }) {
+	if slices.ContainsFunc(r.operator.broker.Metadata.AccessSnapshot().Users(), func(u *access.User) bool {
+		return u.Name != access.GuestName
+	}) {
 		return nil
 	}
 	return failedFinding("no user has been created", "create an administrator, and a user for each application, with 'polylog user create'")
@@ -46,7 +48,8 @@ func reviewRacks(_ context.Context, r *review) (found []apitypes.ReviewFinding) 
 	var unnamed []uint64
 	for i := range r.status.Nodes {
 		n := &r.status.Nodes[i]
-		if racks[n.ID] = n.Rack; n.Rack == "" && !n.Gateway {
+		racks[n.ID] = n.Rack
+		if n.Rack == "" && !n.Gateway {
 			unnamed = append(unnamed, uint64(n.ID))
 		}
 	}
@@ -67,7 +70,8 @@ func vitalRacks(shards []membership.ShardStatus, racks map[record.NodeID]string)
 	for i := range shards {
 		voters, votes := shards[i].Voters, map[string]int{}
 		for _, v := range voters {
-			if votes[racks[v]]++; racks[v] != "" && 2*votes[racks[v]] >= len(voters) {
+			votes[racks[v]]++
+			if racks[v] != "" && 2*votes[racks[v]] >= len(voters) {
 				vital[strconv.Quote(racks[v])] = true
 			}
 		}

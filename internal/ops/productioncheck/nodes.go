@@ -57,7 +57,13 @@ func ServeSetup(n ops.Node) {
 func localSetup(n ops.Node) nodeSetup {
 	b := n.Broker()
 	memory := b.Health().Memory
-	s := nodeSetup{Setup: n.Setup(), Node: uint64(b.NodeID()), Plaintext: plaintextSettings(n.Listening()), RefuseAbove: memory.Limit, MemoryLow: memory.Low}
+	s := nodeSetup{
+		Setup:       n.Setup(),
+		Node:        uint64(b.NodeID()),
+		Plaintext:   plaintextSettings(n.Listening()),
+		RefuseAbove: memory.Limit,
+		MemoryLow:   memory.Low,
+	}
 	if code, message := ops.FirstExpiry(n.Listening(), time.Now(), apitypes.DefaultCertificateDays); code != "" {
 		s.Certificates = message
 	}
@@ -69,7 +75,8 @@ func localSetup(n ops.Node) nodeSetup {
 	s.NoBackup, s.NoBackupKey = !backup.Enabled, backup.Enabled && !backup.Encrypted && !b.Gateway()
 	backup.Encrypted = true // a missing key is a finding of its own
 	verified := n.Operations().Findings.Get()
-	s.Backup = strings.Join(append(health.MessagesOf(storage.BackupConditions(&backup, &status)), verified.BackupWarnings(backup.Oldest)...), "; ")
+	s.Backup = strings.Join(append(health.MessagesOf(storage.BackupConditions(&backup, &status)),
+		verified.BackupWarnings(backup.Oldest)...), "; ")
 	return s
 }
 

@@ -32,7 +32,8 @@ type objectList struct {
 }
 
 func (l *objectList) add(t *shard.Topic) {
-	if l.count++; l.count <= maxReviewObjects {
+	l.count++
+	if l.count <= maxReviewObjects {
 		l.first = append(l.first, apitypes.ReviewObject{Vhost: t.Tenant, Name: t.Name})
 	}
 }
@@ -48,7 +49,8 @@ func (l *objectList) finding(status, noun, problem, advice string) []apitypes.Re
 	}
 	names := make([]string, len(l.first))
 	for i, x := range l.first {
-		if names[i] = strconv.Quote(x.Name); x.Vhost != metadata.DefaultTenant {
+		names[i] = strconv.Quote(x.Name)
+		if x.Vhost != metadata.DefaultTenant {
 			names[i] += fmt.Sprintf(" in vhost %q", x.Vhost)
 		}
 	}
@@ -78,10 +80,12 @@ func reviewTopics(_ context.Context, r *review) []apitypes.ReviewFinding {
 		}
 	}
 	return slices.Concat(
-		topics.finding(apitypes.ReviewFailed, "topic", "without any limit", "set retention.ms or retention.bytes, as in 'polylog topic alter NAME -c retention.ms=604800000'"),
+		topics.finding(apitypes.ReviewFailed, "topic", "without any limit",
+			"set retention.ms or retention.bytes, as in 'polylog topic alter NAME -c retention.ms=604800000'"),
 		streams.finding(apitypes.ReviewFailed, "stream", "without any limit but what clients trim",
 			"set max-age or max-length-bytes, as in 'polylog policy set keep PATTERN max-age=7D --apply-to streams'"),
-		hidden.finding(apitypes.ReviewUnknown, "topic", "whose settings you may not see", "run the check as an administrator, or with the right describe-configs"),
+		hidden.finding(apitypes.ReviewUnknown, "topic",
+			"whose settings you may not see", "run the check as an administrator, or with the right describe-configs"),
 	)
 }
 
@@ -105,7 +109,8 @@ func reviewQueues(ctx context.Context, r *review) (found []apitypes.ReviewFindin
 	return slices.Concat(
 		x.noTarget.finding(apitypes.ReviewFailed, "queue", "without a dead-letter target",
 			"run 'polylog queue alter NAME dead-letter-target=FAILED delivery-limit=5', or set a policy; otherwise rejected and expired messages are dropped"),
-		x.lostTarget.finding(apitypes.ReviewFailed, "queue", "whose dead letters reach no queue", "create and bind the target that 'polylog queue describe NAME' shows"),
+		x.lostTarget.finding(apitypes.ReviewFailed, "queue",
+			"whose dead letters reach no queue", "create and bind the target that 'polylog queue describe NAME' shows"),
 		x.noLimit.finding(apitypes.ReviewFailed, "queue", "without a delivery limit",
 			"run 'polylog queue alter NAME delivery-limit=5', or set a policy with retry-attempts; otherwise a failing message returns forever"),
 		found,
@@ -269,7 +274,8 @@ func (r *deadLetterRoutes) destinations(way deadLetterRoute) (names []string) {
 		if x == nil || seen[x.Name] {
 			continue
 		}
-		if seen[x.Name] = true; x.HasAlternate {
+		seen[x.Name] = true
+		if x.HasAlternate {
 			pending = append(pending, x.Alternate)
 		}
 		for _, to := range r.bindings[x.Name] {

@@ -37,7 +37,13 @@ type Node interface {
 // leave out a route that it cannot read.
 func Build(ctx context.Context, n Node) (*Graph, error) {
 	b := n.Broker()
-	g := &Graph{broker: b, withoutRules: n.KafkaAllowsWithoutRules(), in: map[Object][]edge{}, out: map[Object][]edge{}, objects: map[string][]Object{}}
+	g := &Graph{
+		broker:       b,
+		withoutRules: n.KafkaAllowsWithoutRules(),
+		in:           map[Object][]edge{},
+		out:          map[Object][]edge{},
+		objects:      map[string][]Object{},
+	}
 	var steps []func(context.Context) error
 	for tenant := range b.Metadata.Tenants() {
 		steps = append(steps,
@@ -142,7 +148,8 @@ func (g *Graph) addTopicPolicies(ctx context.Context, tenant string, topics []*s
 			key = new(p.Definition.Text("dead-letter-routing-key"))
 		}
 		if _, ok := p.Definition.Lookup("dead-letter-exchange"); ok {
-			g.add(byDeadLetter, "", Object{Kind: Topic, Tenant: tenant, Name: topics[i].Name}, published(tenant, p.Definition.Text("dead-letter-exchange"), key))
+			g.add(byDeadLetter, "", Object{Kind: Topic, Tenant: tenant, Name: topics[i].Name},
+				published(tenant, p.Definition.Text("dead-letter-exchange"), key))
 		}
 	}
 	return err
@@ -155,7 +162,9 @@ func (g *Graph) addShareGroups(ctx context.Context) error {
 		if letters == "" {
 			continue
 		}
-		read, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { g.broker.ShareGroups.ShareOffsets(group, done) })
+		read, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) {
+			g.broker.ShareGroups.ShareOffsets(group, done)
+		})
 		if err != nil {
 			return err
 		}

@@ -18,7 +18,11 @@ const (
 func (g *Graph) Check(name string, target Object) apitypes.Access {
 	u := newUser(g, name)
 	result := apitypes.Access{
-		User: name, Object: target, Read: u.direct(access.Consume, target), Write: u.direct(access.Produce, target), Paths: []apitypes.AccessPath{},
+		User:   name,
+		Object: target,
+		Read:   u.direct(access.Consume, target),
+		Write:  u.direct(access.Produce, target),
+		Paths:  []apitypes.AccessPath{},
 	}
 	for _, s := range []*search{{action: access.Produce, word: Write}, {action: access.Consume, word: Read}} {
 		s.graph, s.user, s.target = g, u, target

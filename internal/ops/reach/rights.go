@@ -41,7 +41,8 @@ func newUser(g *Graph, name string) *user {
 func resourceOf(x Object) access.Resource {
 	r := access.Resource{Tenant: x.Tenant, Type: access.Topic, Name: x.Name}
 	if x.Kind == Exchange {
-		if r.Type = access.Exchange; x.Name == defaultExchange {
+		r.Type = access.Exchange
+		if x.Name == defaultExchange {
 			r.Name = ""
 		}
 	}

@@ -99,11 +99,20 @@ func (o *Operator) Exchange(ctx context.Context, name string) (apitypes.Exchange
 
 // DeclareExchange creates an exchange. If an equivalent one exists, created is false; one that
 // differs is a Conflict.
-func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes.NewExchange) (x apitypes.Exchange, created bool, err error) {
+func (o *Operator) DeclareExchange(
+	ctx context.Context, name string, n *apitypes.NewExchange,
+) (x apitypes.Exchange, created bool, err error) {
 	if err := o.Authorize(access.Create, access.Exchange, name); err != nil {
 		return x, false, err
 	}
-	spec := &metadata.ExchangeSpec{Tenant: o.Tenant, Name: name, Type: n.Type, Durable: n.Durable, AutoDelete: n.AutoDelete, Internal: n.Internal}
+	spec := &metadata.ExchangeSpec{
+		Tenant:     o.Tenant,
+		Name:       name,
+		Type:       n.Type,
+		Durable:    n.Durable,
+		AutoDelete: n.AutoDelete,
+		Internal:   n.Internal,
+	}
 	if spec.Arguments, err = ops.FieldTable(n.Table, n.Arguments); err != nil {
 		return x, false, err
 	}
@@ -149,7 +158,13 @@ func (o *Operator) Bindings(ctx context.Context, source string) ([]apitypes.Bind
 		if o.Authorize(access.Describe, access.Exchange, x.Source) != nil {
 			continue
 		}
-		b := apitypes.Binding{Source: x.Source, Destination: x.Destination, DestinationType: toQueue, Key: x.Key, Arguments: ops.DecodeArguments(x.Arguments)}
+		b := apitypes.Binding{
+			Source:          x.Source,
+			Destination:     x.Destination,
+			DestinationType: toQueue,
+			Key:             x.Key,
+			Arguments:       ops.DecodeArguments(x.Arguments),
+		}
 		b.Table = x.Arguments // Unbind needs the exact types, which Arguments has lost
 		if x.ToExchange {
 			b.DestinationType = toExchange
@@ -174,7 +189,9 @@ func (o *Operator) Unbind(ctx context.Context, b *apitypes.Binding) error {
 	})
 }
 
-func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, change func(shard.Client, *metadata.Binding, func(error))) error {
+func (o *Operator) changeBinding(
+	ctx context.Context, b *apitypes.Binding, change func(shard.Client, *metadata.Binding, func(error)),
+) error {
 	destination := access.Topic
 	switch b.DestinationType {
 	case toQueue, "":
@@ -185,7 +202,12 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 	}
 	arguments, err := ops.FieldTable(b.Table, b.Arguments)
 	x := &metadata.Binding{
-		Tenant: o.Tenant, Source: b.Source, Destination: b.Destination, ToExchange: destination == access.Exchange, Key: b.Key, Arguments: arguments,
+		Tenant:      o.Tenant,
+		Source:      b.Source,
+		Destination: b.Destination,
+		ToExchange:  destination == access.Exchange,
+		Key:         b.Key,
+		Arguments:   arguments,
 	}
 	if err = cmp.Or(o.RequireRights(x.Needs()), err); err != nil {
 		return err

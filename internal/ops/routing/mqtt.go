@@ -42,7 +42,8 @@ func collect[T, R any](
 			}
 			rows = append(rows, row)
 		}
-		if from = p.next; from == "" {
+		from = p.next
+		if from == "" {
 			return rows, "", nil
 		}
 	}
@@ -103,7 +104,8 @@ func describeRetained(m *mqttstore.Retained) (string, apitypes.RetainedMessage) 
 		row.Expires = new(time.UnixMilli(m.Expires).UTC())
 	}
 	if utf8.Valid(m.Payload) {
-		if row.Preview = fmt.Sprintf("%.*s", previewRunes, m.Payload); len(row.Preview) < len(m.Payload) {
+		row.Preview = fmt.Sprintf("%.*s", previewRunes, m.Payload)
+		if len(row.Preview) < len(m.Payload) {
 			row.Preview += "…"
 		}
 	}

@@ -35,7 +35,12 @@ func (o *Operator) Publish(ctx context.Context, exchange string, m *Publishing) 
 		return false, err
 	}
 	const persistent = 2
-	p := &field.Properties{Flags: field.HasDeliveryMode, DeliveryMode: persistent, ContentType: []byte(m.ContentType), Headers: field.Table(headers)}
+	p := &field.Properties{
+		Flags:        field.HasDeliveryMode,
+		DeliveryMode: persistent,
+		ContentType:  []byte(m.ContentType),
+		Headers:      field.Table(headers),
+	}
 	if m.ContentType != "" {
 		p.Flags |= field.HasContentType
 	}
@@ -57,7 +62,8 @@ func (o *Operator) Publish(ctx context.Context, exchange string, m *Publishing) 
 func (o *Operator) connectAMQP(ctx context.Context) (*client.Conn, error) {
 	login := &client.Login{Vhost: o.Tenant, Mechanisms: []string{client.Inside}, Name: "console"}
 	if notAdministrator := o.RequireAdministrator(); notAdministrator != nil {
-		if login.User = o.Who.Name; login.User == "" { // no name would mean the server
+		login.User = o.Who.Name
+		if login.User == "" { // no name would mean the server
 			return nil, notAdministrator
 		}
 	}

@@ -20,7 +20,14 @@ func describeSubscription(s *sns.Subscription) apitypes.Subscription {
 
 func (o *Operator) describeSNSTopic(t *sns.Topic, withSubscriptions bool) apitypes.SNSTopic {
 	all := o.broker.SNS.Subscriptions(t)
-	d := apitypes.SNSTopic{Tenant: o.Tenant, Name: t.Name, FIFO: t.FIFO, Attributes: t.Attributes(), Tags: t.Tags(), SubscriptionCount: len(all)}
+	d := apitypes.SNSTopic{
+		Tenant:            o.Tenant,
+		Name:              t.Name,
+		FIFO:              t.FIFO,
+		Attributes:        t.Attributes(),
+		Tags:              t.Tags(),
+		SubscriptionCount: len(all),
+	}
 	if err := o.broker.SNS.CheckProtected(t); err != nil {
 		d.Warnings = []string{"SNS clients are refused: " + err.Error()}
 	}
@@ -141,7 +148,9 @@ func (o *Operator) subscription(topic, idOrQueue string) (*sns.Subscription, err
 	if err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(o.broker.SNS.Subscriptions(t), func(s sns.Subscription) bool { return s.ID != idOrQueue && s.Queue != idOrQueue })
+	found := slices.DeleteFunc(o.broker.SNS.Subscriptions(t), func(s sns.Subscription) bool {
+		return s.ID != idOrQueue && s.Queue != idOrQueue
+	})
 	switch len(found) {
 	case 0:
 		return nil, ops.Errorf(ops.NotFound, "the SNS topic '%s' has no subscription with the id or queue '%s'", topic, idOrQueue)

@@ -60,7 +60,11 @@ func (o *Operator) encoder(name string, snapshot *subject.Registry) *Encoder {
 		}
 		return ""
 	}
-	e.TopicSchemas = TopicSchemas{live(e.name + "-key"), live(e.name + "-value"), o.Node().Searches().Schemas.Attached(o.broker, o.Tenant, name)}
+	e.TopicSchemas = TopicSchemas{
+		live(e.name + "-key"),
+		live(e.name + "-value"),
+		o.Node().Searches().Schemas.Attached(o.broker, o.Tenant, name),
+	}
 	return e
 }
 

@@ -72,7 +72,12 @@ func (o *Operator) Subjects() (all []*Summary, _ error) {
 	snapshot := o.registry.Local()
 	for _, s := range snapshot.Subjects(subject.Name{Context: subject.AnyContext}) {
 		if v, err := latestVersion(*s); err == nil { // some names have only settings
-			all = append(all, &Summary{s.Name.String(), versionOf(snapshot, s.Name, v), len(s.Versions), registry.EffectiveConfig(snapshot, s.Name).Level})
+			all = append(all, &Summary{
+				s.Name.String(),
+				versionOf(snapshot, s.Name, v),
+				len(s.Versions),
+				registry.EffectiveConfig(snapshot, s.Name).Level,
+			})
 		}
 	}
 	return all, nil
@@ -114,7 +119,9 @@ func (o *Operator) Subject(text string) (*Subject, error) {
 
 // Register adds a version to a subject, unless it has that schema, and returns it. references is a JSON list, or "".
 // It needs the right to write the subject.
-func (o *Operator) Register(ctx context.Context, subjectName string, format schema.Format, text, references string) (v registry.Version, _ error) {
+func (o *Operator) Register(
+	ctx context.Context, subjectName string, format schema.Format, text, references string,
+) (v registry.Version, _ error) {
 	name := o.registry.Resolve(subject.ParseName(subjectName, ""))
 	if err := o.authorize(registry.RightWrite, name); err != nil {
 		return v, err

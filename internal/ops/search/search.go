@@ -124,7 +124,14 @@ func (o *Operator) planSearch(f *Find) (*inspect.Search, *inspect.Cursor, error)
 	case f.Partition != nil && f.In == "":
 		return nil, nil, ops.Errorf(ops.Invalid, "a partition needs the name of its topic")
 	}
-	s := &inspect.Search{Broker: o.broker, Schemas: &o.node.Searches().Schemas, Query: f.Query, Cold: f.Cold, MaxMatches: f.Max, MaxBytes: maxSearchBytes}
+	s := &inspect.Search{
+		Broker:     o.broker,
+		Schemas:    &o.node.Searches().Schemas,
+		Query:      f.Query,
+		Cold:       f.Cold,
+		MaxMatches: f.Max,
+		MaxBytes:   maxSearchBytes,
+	}
 	if partition, offset, ok := parsePosition(f.ID); ok && f.In != "" && f.Text == "" && f.Key == "" {
 		f.Partition, s.Offset = &partition, &offset
 	}
@@ -155,7 +162,13 @@ func (o *Operator) searchable(f *Find) (parts []*queues.Queue, denied []apitypes
 			if o.Authorize(access.Consume, access.Topic, t.Name) == nil {
 				parts = append(parts, o.broker.QueuesOf(o.Tenant, t.Name)...)
 			} else if o.Authorize(access.Describe, access.Topic, t.Name) == nil {
-				denied = append(denied, apitypes.Unsearched{Name: t.Name, Partition: -1, To: -1, Reason: apitypes.UnsearchedDenied, Detail: "you may not read it"})
+				denied = append(denied, apitypes.Unsearched{
+					Name:      t.Name,
+					Partition: -1,
+					To:        -1,
+					Reason:    apitypes.UnsearchedDenied,
+					Detail:    "you may not read it",
+				})
 			}
 		}
 		return parts, append(denied, o.unsearchedTrash()...), nil
@@ -163,7 +176,8 @@ func (o *Operator) searchable(f *Find) (parts []*queues.Queue, denied []apitypes
 	if err := o.Authorize(access.Consume, access.Topic, f.In); err != nil {
 		return nil, nil, err
 	}
-	switch parts = o.broker.QueuesOf(o.Tenant, f.In); {
+	parts = o.broker.QueuesOf(o.Tenant, f.In)
+	switch {
 	case len(parts) == 0:
 		return nil, nil, ops.Errorf(ops.NotFound, "no topic, queue or stream '%s' in vhost '%s'", f.In, o.Tenant)
 	case f.Partition == nil:
@@ -182,7 +196,11 @@ func (o *Operator) unsearchedTrash() (trashed []apitypes.Unsearched) {
 	for _, t := range o.broker.Metadata.Trash() {
 		if shard.TenantKey(t.Tenant) == shard.TenantKey(o.Tenant) {
 			trashed = append(trashed, apitypes.Unsearched{
-				Name: t.Name, Partition: -1, To: -1, Reason: apitypes.UnsearchedTrashed, Detail: "it is in the trash; 'polylog trash restore' brings it back",
+				Name:      t.Name,
+				Partition: -1,
+				To:        -1,
+				Reason:    apitypes.UnsearchedTrashed,
+				Detail:    "it is in the trash; 'polylog trash restore' brings it back",
 			})
 		}
 	}
@@ -255,11 +273,13 @@ func describeUnsearched(u *inspect.Unsearched) apitypes.Unsearched {
 	}
 	switch u.Why {
 	case inspect.Removed:
-		if out.Detail = "removed by retention or on request"; inspect.IsQueue(u.Queue) {
+		out.Detail = "removed by retention or on request"
+		if inspect.IsQueue(u.Queue) {
 			out.Detail = "acknowledged or removed, and freed" + retentionHint(u.Queue)
 		}
 	case inspect.Gaps:
-		if out.Detail = "some were compacted or deleted"; inspect.IsQueue(u.Queue) {
+		out.Detail = "some were compacted or deleted"
+		if inspect.IsQueue(u.Queue) {
 			out.Detail = "some were acknowledged or removed, and freed" + retentionHint(u.Queue)
 		}
 	case inspect.Tiered:

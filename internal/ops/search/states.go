@@ -140,7 +140,8 @@ func askShard(
 		}
 		list, err := broker.AwaitValueContext(ctx, func(done func([]queues.Status, error)) { q.Statuses(offsets, done) })
 		for j, m := range matches[q] {
-			if statuses[m] = (queues.Status{}); err == nil {
+			statuses[m] = queues.Status{}
+			if err == nil {
 				statuses[m] = list[j]
 			}
 		}
@@ -268,7 +269,8 @@ func (o *Operator) addRemovals(out *apitypes.Unsearched, u *inspect.Unsearched, 
 	}
 	a := cmp.Or(accounts.Log, accounts.Queue, &removal.Account{})
 	for _, r := range slices.Backward(a.History.Ranges) {
-		if r.First, r.Last = max(r.First, u.From), min(r.Last, u.To-1); r.First <= r.Last && int64(r.Until) >= since {
+		r.First, r.Last = max(r.First, u.From), min(r.Last, u.To-1)
+		if r.First <= r.Last && int64(r.Until) >= since {
 			out.Removals = append(out.Removals, o.DescribeRemoval(u.Queue.Partition(), r))
 		}
 	}

@@ -93,7 +93,8 @@ func (o *Operator) Cuts(ctx context.Context, report Reporter) ([]apitypes.Cut, e
 	})
 	list := make([]apitypes.Cut, len(cuts))
 	for i, c := range cuts {
-		if list[i] = describeCut(c.Cut); c.Known {
+		list[i] = describeCut(c.Cut)
+		if c.Known {
 			list[i].Key = c.Key.String()
 		}
 	}
@@ -175,7 +176,9 @@ func (w *cutWait) step(uploaded int64, problem string) (apitypes.Progress, error
 // VerifyBackup downloads and checks the objects that a restore of one cut would read, and looks for
 // the tiered objects that were released since. A missing or damaged object is a part of the report,
 // and no error. If the newest cut needs it too, the cluster creates a complete one.
-func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup, report Reporter) (result apitypes.BackupReport, err error) {
+func (o *Operator) VerifyBackup(
+	ctx context.Context, asked apitypes.VerifyBackup, report Reporter,
+) (result apitypes.BackupReport, err error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return result, err
 	}

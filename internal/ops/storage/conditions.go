@@ -23,9 +23,11 @@ func StalledRead(f *shard.FailedRead) string {
 }
 
 func (f *tierFacts) conditions() []health.Condition {
-	node, cluster, check := health.ConditionList{Object: health.NodeObject(f.node)}, health.ConditionList{Object: health.WholeCluster}, health.ConditionList{Object: health.Object{Kind: health.Check, Name: "tier"}}
+	node, cluster, check := health.ConditionList{Object: health.NodeObject(f.node)},
+		health.ConditionList{Object: health.WholeCluster}, health.ConditionList{Object: health.Object{Kind: health.Check, Name: "tier"}}
 	if f.Err != nil {
-		node.Add(health.BucketFailing, "this node has been unable to use the bucket for %s, and %s: %v", f.FailingFor.Round(time.Second), f.diskForecast(), f.Err)
+		node.Add(health.BucketFailing, "this node has been unable to use the bucket for %s, and %s: %v",
+			f.FailingFor.Round(time.Second), f.diskForecast(), f.Err)
 	}
 	for _, text := range f.stalled {
 		node.Add(health.BucketStallsReaders, "%s", text)
@@ -43,7 +45,8 @@ func (f *tierFacts) conditions() []health.Condition {
 	case len(f.Confirmed) == 0:
 		cluster.Add(health.BucketChangePending, "tier.url %s is not in effect yet: the nodes are checking the bucket", f.NextURL)
 	default:
-		cluster.Add(health.BucketChangePending, "tier.url %s is not in effect yet: every node must run and accept it (so far: %v)", f.NextURL, f.Confirmed)
+		cluster.Add(health.BucketChangePending, "tier.url %s is not in effect yet: every node must run and accept it (so far: %v)",
+			f.NextURL, f.Confirmed)
 	}
 	if len(f.Unknown) > 0 {
 		check.Add(health.Unknown, "the figures lack the objects of shards that did not answer (%d, such as shard %d): see 'polylog cluster status'", len(f.Unknown), f.Unknown[0])

@@ -80,7 +80,8 @@ func TestBackupCheck(t *testing.T) {
 	} {
 		s := backup.Status{Enabled: true, Key: 1, Cuts: 1, Newest: time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)}
 		c.change(&s)
-		if status, message := statusOf(BackupConditions(new(DescribeBackupStatus(&s)), &s)); status != c.status || !strings.Contains(message, c.text) {
+		status, message := statusOf(BackupConditions(new(DescribeBackupStatus(&s)), &s))
+		if status != c.status || !strings.Contains(message, c.text) {
 			t.Errorf("got %s: %s; want %s: %s", status, message, c.status, c.text)
 		}
 	}

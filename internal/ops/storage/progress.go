@@ -24,7 +24,13 @@ type Reporter func(apitypes.Progress)
 
 // runWatched runs work, and meanwhile passes the results of look to report. It cancels the work if
 // look fails or the node stops, and then returns that reason in place of the work's error.
-func runWatched(ctx context.Context, n ops.Node, report Reporter, look func() (apitypes.Progress, error), work func(context.Context) error) error {
+func runWatched(
+	ctx context.Context,
+	n ops.Node,
+	report Reporter,
+	look func() (apitypes.Progress, error),
+	work func(context.Context) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -79,7 +85,8 @@ func (t *transfer) look(silence error, waited time.Duration) (apitypes.Progress,
 	if silence == nil {
 		return p, nil
 	}
-	if p.Problem = silence.Error(); waited >= silenceTime {
+	p.Problem = silence.Error()
+	if waited >= silenceTime {
 		return p, silence
 	}
 	return p, nil

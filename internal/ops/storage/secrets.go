@@ -21,7 +21,8 @@ const maxNamedSecrets = 20
 func storedSecretsWarning(n ops.Node) []string {
 	var names []string
 	add := func(kind, tenant, name string) {
-		if name = fmt.Sprintf("%s %q", kind, name); route.TenantName(tenant) != metadata.DefaultTenant {
+		name = fmt.Sprintf("%s %q", kind, name)
+		if route.TenantName(tenant) != metadata.DefaultTenant {
 			name += fmt.Sprintf(" in vhost %q", tenant)
 		}
 		names = append(names, name)
@@ -60,5 +61,7 @@ func storedSecretsWarning(n ops.Node) []string {
 	if more := len(names) - maxNamedSecrets; more > 0 {
 		names = append(names[:maxNamedSecrets], fmt.Sprintf("and %d more", more))
 	}
-	return []string{"the bucket has the passwords of " + strings.Join(names, ", ") + " in clear: replace them with references, or set backup.key-file"}
+	return []string{
+		"the bucket has the passwords of " + strings.Join(names, ", ") + " in clear: replace them with references, or set backup.key-file",
+	}
 }

@@ -262,7 +262,8 @@ func (o *Operator) TakeOver(ctx context.Context, asked apitypes.TakeOver) (apity
 	var only uint64
 	if asked.Timeline != "" {
 		var err error
-		if only, err = strconv.ParseUint(asked.Timeline, 16, 64); err != nil || only == 0 {
+		only, err = strconv.ParseUint(asked.Timeline, 16, 64)
+		if err != nil || only == 0 {
 			return apitypes.TakenOver{}, ops.Errorf(ops.Invalid, "%q is not a timeline, which has 16 hexadecimal digits", asked.Timeline)
 		}
 	}

@@ -10,7 +10,12 @@ import (
 // Channels lists the Redis channels that the principal may describe. A pattern is listed if a
 // channel of that name would be.
 func (o *Operator) Channels() apitypes.Channels {
-	all := apitypes.Channels{Channels: []apitypes.Channel{}, Node: uint64(o.broker.NodeID()), Dropped: map[string]int64{}, LatestNode: map[string]uint64{}}
+	all := apitypes.Channels{
+		Channels:   []apitypes.Channel{},
+		Node:       uint64(o.broker.NodeID()),
+		Dropped:    map[string]int64{},
+		LatestNode: map[string]uint64{},
+	}
 	for _, c := range o.broker.PubSub.List() {
 		if r := pubsub.Resource(c.Tenant, c.Name); c.Tenant == shard.TenantKey(o.Tenant) && o.Authorize(access.Describe, r.Type, r.Name) == nil {
 			name, encoded := binaryName(c.Name)

@@ -37,7 +37,8 @@ func (o *Operator) SortedSets(ctx context.Context) ([]apitypes.SortedSet, error)
 		}
 		x := apitypes.SortedSet{Members: s.Set.Len, Bytes: s.Set.Bytes, LimitBytes: item.MaxSetBytes}
 		x.Name, x.NameBase64 = binaryName(s.Name)
-		if x.Mirrored = o.broker.Items.MirrorRefusal(&s.Item) != nil; s.Ends != 0 {
+		x.Mirrored = o.broker.Items.MirrorRefusal(&s.Item) != nil
+		if s.Ends != 0 {
 			x.Expires = new(time.UnixMilli(min(int64(s.Ends), latestJSONTime)).UTC())
 		}
 		all = append(all, x)

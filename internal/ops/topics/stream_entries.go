@@ -92,12 +92,14 @@ func (o *Operator) StreamLog(a access.Action, key string) (*shard.Topic, *shard.
 // valid only during the call.
 func ScanEntries(ctx context.Context, log *shard.Log, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
 	for more, end := true, log.LastStable(); more; {
-		if from = max(from, log.LogStartOffset()); from >= end {
+		from = max(from, log.LogStartOffset())
+		if from >= end {
 			return nil
 		}
 		var res shard.Result
 		next, err := log.Entries(&res, from, end, entryPageBytes, func(id record.EntryID, r *record.Record) error {
-			if more = visit(id, r); !more {
+			more = visit(id, r)
+			if !more {
 				return record.SkipRest
 			}
 			return nil

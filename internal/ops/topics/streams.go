@@ -69,7 +69,13 @@ func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes
 }
 
 func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic, silent ops.Silent) (apitypes.Stream, error) {
-	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: ops.KafkaNameOf(o.broker, t), Mirrored: t.Mirror.Phase.Closed(), Unknown: silent.Hides(t.Partitions...)}
+	s := apitypes.Stream{
+		Name:      t.Name,
+		Type:      apitypes.RedisStream,
+		KafkaName: ops.KafkaNameOf(o.broker, t),
+		Mirrored:  t.Mirror.Phase.Closed(),
+		Unknown:   silent.Hides(t.Partitions...),
+	}
 	if !ops.IsStream(t) {
 		s.Type = apitypes.TypeTopic
 	}
@@ -144,7 +150,14 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 
 func (o *Operator) kinesisShards(ctx context.Context, t *shard.Topic) (all []apitypes.StreamShard, _ error) {
 	for _, s := range kinesis.NewAdmin(ctx, o.broker, t).Shards() {
-		d := apitypes.StreamShard{ID: s.ID, Open: s.Closed == 0, Parents: s.ParentIDs, Partition: s.Partition, FirstKey: s.FirstKey, LastKey: s.LastKey}
+		d := apitypes.StreamShard{
+			ID:        s.ID,
+			Open:      s.Closed == 0,
+			Parents:   s.ParentIDs,
+			Partition: s.Partition,
+			FirstKey:  s.FirstKey,
+			LastKey:   s.LastKey,
+		}
 		if s.Partition != topic.NoPartition {
 			extent, log, err := t.Extent(s.KinesisShard)
 			if err != nil {

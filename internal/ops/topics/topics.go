@@ -55,7 +55,12 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 
 // describeTopic describes a topic. A partition without a view is unknown.
 func (o *Operator) describeTopic(t *shard.Topic, views map[*shard.Partition]*shard.View) apitypes.Topic {
-	d := apitypes.Topic{Name: t.Name, KafkaName: ops.KafkaNameOf(o.broker, t), Mirrored: t.Mirror.Phase.Closed(), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
+	d := apitypes.Topic{
+		Name:           t.Name,
+		KafkaName:      ops.KafkaNameOf(o.broker, t),
+		Mirrored:       t.Mirror.Phase.Closed(),
+		SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name),
+	}
 	if !d.SettingsHidden {
 		d.Settings, d.Warnings = map[string]string{}, o.broker.Metadata.SettingWarnings(t)
 		for _, c := range t.Config {
@@ -151,7 +156,8 @@ func (o *Operator) PurgeTopic(ctx context.Context, name string) error {
 		return err
 	}
 	for _, p := range t.Partitions {
-		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), -1, done) }); err != nil {
+		_, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), -1, done) })
+		if err != nil {
 			return fmt.Errorf("purging partition %d: %w", p.Number(), err)
 		}
 	}
@@ -185,7 +191,8 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 	}
 	for i, p := range selected {
 		start, keep := views[i].Start, min(before, views[i].High)
-		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecordsExactly(shard.ClientOf(ctx), keep, done) }); err != nil {
+		_, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecordsExactly(shard.ClientOf(ctx), keep, done) })
+		if err != nil {
 			return deleted, fmt.Errorf("trimming partition %d: %w", p.Number(), err)
 		}
 		deleted += int64(max(keep-start, 0))

@@ -47,7 +47,8 @@ func newExporter(o Options) *exporter {
 }
 
 func (x *exporter) add(ctx context.Context, s *trace.Span) {
-	if x.spans = append(x.spans, s); len(x.spans) == maxExport {
+	x.spans = append(x.spans, s)
+	if len(x.spans) == maxExport {
 		x.flush(ctx)
 	}
 }

@@ -46,7 +46,8 @@ type parent struct {
 // sampled trace.
 func traced(r *record.Record) (m message, ok bool) {
 	text, _ := r.Headers.Get(parentHeader)
-	if m.parent, ok = parseParent(text); !ok {
+	m.parent, ok = parseParent(text)
+	if !ok {
 		return m, false
 	}
 	if state, _ := r.Headers.Get(stateHeader); len(state) <= maxState && utf8.Valid(state) {
@@ -63,7 +64,8 @@ func parseParent(text []byte) (p parent, sampled bool) {
 	more := true
 	for _, field := range [][]byte{version[:], p.traceID[:], p.spanID[:], flags[:]} {
 		n := hex.EncodedLen(len(field))
-		if more = len(text) > n; len(text) < n || more && text[n] != '-' {
+		more = len(text) > n
+		if len(text) < n || more && text[n] != '-' {
 			return p, false
 		}
 		if _, err := hex.Decode(field, text[:n]); err != nil {

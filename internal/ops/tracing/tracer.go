@@ -77,7 +77,8 @@ func mayBeTraced(batch []byte) (record.Header, bool) {
 // enqueue sets an event's end time, copies its batch and queues it. If the queue is full, it
 // drops the event.
 func (t *Tracer) enqueue(e *event) {
-	if e.end = time.Now(); e.start.IsZero() || e.start.After(e.end) { // log time can be ahead of this clock
+	e.end = time.Now()
+	if e.start.IsZero() || e.start.After(e.end) { // log time can be ahead of this clock
 		e.start = e.end
 	}
 	size := int64(len(e.batch))
@@ -106,7 +107,8 @@ func (t *Tracer) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case e := <-t.events:
-			if t.handle(ctx, e); due == nil {
+			t.handle(ctx, e)
+			if due == nil {
 				due = time.After(exportDelay)
 			}
 		case <-due:

@@ -76,7 +76,8 @@ func TestCollectorOutage(t *testing.T) {
 	for range 3 * maxExport {
 		x.add(t.Context(), &trace.Span{})
 	}
-	if x.failed.Load() != 2*maxExport || x.exported.Load() != maxExport || strings.Count(log.String(), "500 Internal") != 1 || !strings.Contains(log.String(), "again") {
+	if x.failed.Load() != 2*maxExport || x.exported.Load() != maxExport ||
+		strings.Count(log.String(), "500 Internal") != 1 || !strings.Contains(log.String(), "again") {
 		t.Errorf("%d failed, %d exported, log:\n%s", x.failed.Load(), x.exported.Load(), &log)
 	}
 }

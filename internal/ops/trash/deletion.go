@@ -49,7 +49,11 @@ func (o *Operator) PlanDeletion(ctx context.Context, name string) (apitypes.Dele
 	}
 	for _, j := range meta.Jobs().Jobs.All() {
 		if t.Mirror.Phase.Closed() && uint64(j.ID) == t.Mirror.Job {
-			plan.Dependents = append(plan.Dependents, apitypes.Dependent{Kind: "mirror", Name: j.Name, Effect: "copies it again, unless it is excluded"})
+			plan.Dependents = append(plan.Dependents, apitypes.Dependent{
+				Kind:   "mirror",
+				Name:   j.Name,
+				Effect: "copies it again, unless it is excluded",
+			})
 		}
 	}
 	for i := range plan.Dependents {
@@ -63,12 +67,14 @@ func (o *Operator) PlanDeletion(ctx context.Context, name string) (apitypes.Dele
 	}
 	var errCount error
 	if q := o.broker.QueueOf(t.Partitions[0]); t.Definition != nil && !q.IsStream() {
-		if errCount = broker.AwaitContext(ctx, q.Recount); errCount == nil {
+		errCount = broker.AwaitContext(ctx, q.Recount)
+		if errCount == nil {
 			plan.Messages = q.Stats().Held()
 		}
 	}
 	if err := errors.Join(errRoutes, errGroups, errCount); err != nil {
-		if plan.Incomplete = "a part of the cluster has not answered"; o.RequireMonitoring() == nil {
+		plan.Incomplete = "a part of the cluster has not answered"
+		if o.RequireMonitoring() == nil {
 			plan.Incomplete = err.Error()
 		}
 	}
@@ -103,7 +109,8 @@ func (o *Operator) groupsOf(ctx context.Context, t *shard.Topic) (readers []ops.
 	groups, silent, err := o.MeasureGroups(ctx)
 	for _, g := range groups {
 		g.Positions = slices.DeleteFunc(slices.Clone(g.Positions), func(p ops.Position) bool { return !slices.Contains(t.Partitions, p.Log) })
-		if g.SumPositions(); len(g.Positions) > 0 {
+		g.SumPositions()
+		if len(g.Positions) > 0 {
 			readers = append(readers, g)
 		}
 	}
@@ -127,7 +134,8 @@ func dependentGroup(g *ops.Group) apitypes.Dependent {
 	if g.Kind == ops.Share { // only its lag includes the pending records
 		unread -= g.Pending
 	}
-	if add(unread, "unread record"); g.Compacted && unread > 0 {
+	add(unread, "unread record")
+	if g.Compacted && unread > 0 {
 		left[0] = "up to " + left[0]
 	}
 	add(g.Pending, "unacknowledged record")

@@ -98,8 +98,13 @@ func (o *Operator) Restore(ctx context.Context, e *Entry, how apitypes.Restore) 
 		return apitypes.Restored{}, err
 	}
 	out := apitypes.Restored{
-		Name: name, Type: ops.ObjectType(t), Replaced: uint64(r.Replaced), Bindings: r.Restored, LostBindings: r.Lost, MissingExchanges: r.Missing,
-		Warnings: append(overdue(t, time.Now()), ofExpiry...),
+		Name:             name,
+		Type:             ops.ObjectType(t),
+		Replaced:         uint64(r.Replaced),
+		Bindings:         r.Restored,
+		LostBindings:     r.Lost,
+		MissingExchanges: r.Missing,
+		Warnings:         append(overdue(t, time.Now()), ofExpiry...),
 	}
 	if r.Replaced != 0 {
 		out.Warnings = append(out.Warnings, o.replacementWarnings(ctx, taken)...)
@@ -170,7 +175,8 @@ func (o *Operator) resumeAfterRestore(ctx context.Context, t *shard.Topic, how a
 			_, err := broker.AwaitValueContext(ctx, func(done func(*job.Job, error)) {
 				o.broker.Metadata.ChangeJob(shard.ClientOf(ctx), &jobstate.SetPaused{ID: j.ID}, done)
 			})
-			if resumed = err == nil; !resumed {
+			resumed = err == nil
+			if !resumed {
 				out.Warnings = append(out.Warnings, fmt.Sprintf("%s was not resumed: %v", d, err))
 			}
 		}

@@ -48,7 +48,10 @@ var methods = []methodRow{
 	{
 		id: wire.IDExchangeDeclare, channel: on(exchangeDeclare),
 		needs: []permission{
-			{access.Create, access.Exchange}, {access.Describe, access.Exchange}, {access.Consume, access.Exchange}, {access.Produce, access.Exchange},
+			{access.Create, access.Exchange},
+			{access.Describe, access.Exchange},
+			{access.Consume, access.Exchange},
+			{access.Produce, access.Exchange},
 		},
 	},
 	{id: wire.IDExchangeDelete, needs: []permission{{access.Delete, access.Exchange}}, channel: on(exchangeDelete)},

@@ -44,7 +44,8 @@ func TestSupportMatrix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const begin, end = "<!-- generated from internal/protocol/amqp/api.go: begin -->\n", "<!-- generated from internal/protocol/amqp/api.go: end -->\n"
+	const begin, end = "<!-- generated from internal/protocol/amqp/api.go: begin -->\n",
+		"<!-- generated from internal/protocol/amqp/api.go: end -->\n"
 	head, rest, ok1 := bytes.Cut(doc, []byte(begin))
 	_, tail, ok2 := bytes.Cut(rest, []byte(end))
 	if !ok1 || !ok2 {

@@ -63,7 +63,8 @@ func (ch *channel) contentHeader(payload []byte) error {
 	}
 	switch {
 	case h.Class != wire.ClassBasic:
-		return refusal.New(refusal.UnexpectedFrame, "expected content header for class %d, got one for class %d instead", wire.ClassBasic, h.Class)
+		return refusal.New(refusal.UnexpectedFrame, "expected content header for class %d, got one for class %d instead",
+			wire.ClassBasic, h.Class)
 	case h.Weight != 0:
 		return refusal.New(refusal.FrameError, "a content header with weight %d", h.Weight)
 	case h.Size > maxFrameBody:
@@ -95,7 +96,8 @@ func (ch *channel) contentBody(payload []byte) error {
 
 // message handles a complete message.
 func (ch *channel) message(body []byte) error {
-	if ch.content.expects = expectMethod; ch.content.immediate {
+	ch.content.expects = expectMethod
+	if ch.content.immediate {
 		return refusal.New(refusal.NotImplemented, "immediate=true")
 	}
 	return ch.End(body)

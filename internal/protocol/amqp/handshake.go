@@ -101,11 +101,13 @@ func connectionTuneOk(s *session, m *wire.ConnectionTuneOk) error {
 	frame, channels := m.FrameMax, m.ChannelMax
 	switch {
 	case frame == 0 || frame > offerFrameMax:
-		return refusal.New(refusal.NotAllowed, "negotiated frame_max = %d%s is higher than the maximum allowed value (%d)", frame, noLimit(frame == 0), offerFrameMax)
+		return refusal.New(refusal.NotAllowed, "negotiated frame_max = %d%s is higher than the maximum allowed value (%d)",
+			frame, noLimit(frame == 0), offerFrameMax)
 	case frame < wire.MinFrameMax:
 		return refusal.New(refusal.NotAllowed, "negotiated frame_max = %d is lower than the minimum allowed value (%d)", frame, wire.MinFrameMax)
 	case channels == 0 || channels > offerChannelMax:
-		return refusal.New(refusal.NotAllowed, "negotiated channel_max = %d%s is higher than the maximum allowed value (%d)", channels, noLimit(channels == 0), offerChannelMax)
+		return refusal.New(refusal.NotAllowed, "negotiated channel_max = %d%s is higher than the maximum allowed value (%d)",
+			channels, noLimit(channels == 0), offerChannelMax)
 	}
 	s.frameMax, s.channelMax, s.heartbeat = frame, channels, m.Heartbeat
 	// Like RabbitMQ, send at half the interval: some clients time out right after one full interval.

@@ -19,13 +19,20 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) (err error) {
 	case m.Passive:
 		err = ch.FindQueue(name)
 	default:
-		name, _, err = ch.DeclareQueue(&declare.Queue{Name: name, Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments})
+		name, _, err = ch.DeclareQueue(&declare.Queue{
+			Name:       name,
+			Durable:    m.Durable,
+			Exclusive:  m.Exclusive,
+			AutoDelete: m.AutoDelete,
+			Arguments:  m.Arguments,
+		})
 	}
 	if err != nil {
 		return err
 	}
 	ch.lastQueue = name
-	if ch.CountDeclaration(); m.NoWait {
+	ch.CountDeclaration()
+	if m.NoWait {
 		return nil
 	}
 	ready, consumers, err := ch.CountQueue(name)

@@ -89,7 +89,8 @@ func (s *session) Feed(b []byte) (n, need int, err error) {
 			s.Speak(p)
 			return p.Feed(b)
 		}
-		if n, err = s.greet(b); err != nil || s.phase == greeting {
+		n, err = s.greet(b)
+		if err != nil || s.phase == greeting {
 			return n, 0, err
 		}
 	}
@@ -149,7 +150,8 @@ func (s *session) frame(f wire.Frame) error {
 func (s *session) channelFrame(f wire.Frame) error {
 	ch := s.latest // usually the same channel as the last frame
 	if ch == nil || ch.number != f.Channel {
-		if ch = s.channels[f.Channel]; ch == nil {
+		ch = s.channels[f.Channel]
+		if ch == nil {
 			return s.openChannel(f)
 		}
 		s.latest = ch

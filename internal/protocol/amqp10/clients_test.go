@@ -33,7 +33,8 @@ func TestRefusedOpen(t *testing.T) {
 			Properties: wire.Map(wire.Symbol("product"), wire.String(product), wire.Symbol("platform"), wire.String("Java")),
 		})
 		expect[wire.SASLMechanisms](p)
-		if expect[wire.SASLOutcome](p); opens {
+		expect[wire.SASLOutcome](p)
+		if opens {
 			expect[wire.Open](p)
 		}
 		equal(t, expect[wire.Close](p).Error.Condition, notAllowed)

@@ -36,7 +36,8 @@ func (c *connection) greet(header string) error {
 	if header != want {
 		return fmt.Errorf("an AMQP 1.0 client sent the header %q instead of %q; it must log in with SASL, for example PLAIN or ANONYMOUS", header, want)
 	}
-	if c.awaits++; c.awaits == saslInit {
+	c.awaits++
+	if c.awaits == saslInit {
 		offer := &wire.SASLMechanisms{Mechanisms: []string{"PLAIN", "ANONYMOUS"}}
 		if c.OffersExternal() {
 			offer.Mechanisms = append(offer.Mechanisms, "EXTERNAL")
@@ -54,7 +55,8 @@ func (c *connection) handshake(f wire.Frame) error {
 		if err := m.Parse(f); err != nil {
 			return err
 		}
-		if c.mechanism = m.Mechanism; m.InitialResponse == nil && m.Mechanism == "PLAIN" {
+		c.mechanism = m.Mechanism
+		if m.InitialResponse == nil && m.Mechanism == "PLAIN" {
 			c.awaits = saslResponse
 			c.send(0, &wire.SASLChallenge{Challenge: []byte{}})
 			return nil
@@ -103,7 +105,8 @@ func (c *connection) open(f wire.Frame) error {
 	}
 	c.properties, _ = convert.Table(m.Properties) // they only describe the client
 	c.container = m.ContainerID
-	if c.maxFrame = min(m.MaxFrameSize.Or(maxFrame), maxFrame); c.maxFrame < wire.MinMaxFrameSize {
+	c.maxFrame = min(m.MaxFrameSize.Or(maxFrame), maxFrame)
+	if c.maxFrame < wire.MinMaxFrameSize {
 		return refuse(invalidField, "max-frame-size %d is below the minimum of %d", c.maxFrame, wire.MinMaxFrameSize)
 	}
 	vhost, named := strings.CutPrefix(m.Hostname, "vhost:")
@@ -117,7 +120,8 @@ func (c *connection) open(f wire.Frame) error {
 		c.properties = c.properties.AppendString("connection_name", m.ContainerID)
 	}
 	var interval time.Duration
-	if c.heartbeat = time.Duration(m.IdleTimeout.Value) * time.Millisecond; c.heartbeat > 0 {
+	c.heartbeat = time.Duration(m.IdleTimeout.Value) * time.Millisecond
+	if c.heartbeat > 0 {
 		interval = max(c.heartbeat/3, minHeartbeat) // a pause can last two intervals
 	}
 	c.sendOpen()

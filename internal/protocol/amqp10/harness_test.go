@@ -26,7 +26,8 @@ type node struct {
 func start(tb testing.TB) *node {
 	tb.Helper()
 	b, log := brokertest.Running(tb), slog.New(slog.DiscardHandler)
-	l := rabbit.New(rabbit.Options{Broker: b, Access: b, Logger: log, MaxMessage: 1 << 20}).NewListener(log, rabbit.FromNothing, new(Options).Speak)
+	l := rabbit.New(rabbit.Options{Broker: b, Access: b, Logger: log, MaxMessage: 1 << 20}).NewListener(log, rabbit.FromNothing,
+		new(Options).Speak)
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
@@ -124,7 +125,8 @@ func (p *peer) frame() wire.Frame {
 			continue
 		}
 		var flow wire.Flow
-		if p.in = p.in[n:]; f.Descriptor == wire.DescTransfer {
+		p.in = p.in[n:]
+		if f.Descriptor == wire.DescTransfer {
 			p.received++
 		}
 		if flow.Parse(f) != nil || flow.Available.Set || !flow.Handle.Set {
@@ -146,11 +148,21 @@ func expect[T any, P interface {
 }
 
 func to(address string) *wire.Attach {
-	return &wire.Attach{Name: "l", Handle: sending, Role: wire.Sender, Target: &wire.Target{Address: wire.Optional[string]{Value: address, Set: address != ""}}}
+	return &wire.Attach{
+		Name:   "l",
+		Handle: sending,
+		Role:   wire.Sender,
+		Target: &wire.Target{Address: wire.Optional[string]{Value: address, Set: address != ""}},
+	}
 }
 
 func from(address string) *wire.Attach {
-	return &wire.Attach{Name: "l", Handle: receiving, Role: wire.Receiver, Source: &wire.Source{Address: wire.Optional[string]{Value: address, Set: address != ""}}}
+	return &wire.Attach{
+		Name:   "l",
+		Handle: receiving,
+		Role:   wire.Receiver,
+		Source: &wire.Source{Address: wire.Optional[string]{Value: address, Set: address != ""}},
+	}
 }
 
 func filtered(address, name string, v wire.Value) *wire.Attach {
@@ -195,7 +207,10 @@ func (p *peer) flow(handle, count, credit uint32, drain bool) {
 // encode returns a message with the properties to and subject.
 func encode(to, subject string, body wire.Value) []byte {
 	properties := [...]wire.Value{convert.To: wire.String(to), convert.Subject: wire.String(subject)}
-	return body.Append(wire.AppendDescriptor(wire.List(properties[:]...).Append(wire.AppendDescriptor(nil, wire.DescProperties)), wire.DescValue))
+	return body.Append(wire.AppendDescriptor(
+		wire.List(properties[:]...).Append(wire.AppendDescriptor(nil, wire.DescProperties)),
+		wire.DescValue,
+	))
 }
 
 func (p *peer) transfer(handle uint32, payload []byte) *wire.Transfer {

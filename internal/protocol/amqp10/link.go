@@ -96,7 +96,8 @@ func (l *link) endpointFor(m *wire.Attach) endpoint {
 // answer completes and sends the answer to the client's attach m.
 func (l *link) answer(m, a *wire.Attach) {
 	a.Name, a.Handle, a.Role = l.name, l.handle, !m.Role
-	if a.SenderSettleMode = m.SenderSettleMode; a.Role == wire.Sender {
+	a.SenderSettleMode = m.SenderSettleMode
+	if a.Role == wire.Sender {
 		a.InitialDeliveryCount, a.ReceiverSettleMode, a.Target = wire.Some[uint32](0), m.ReceiverSettleMode, m.Target
 	} else {
 		a.ReceiverSettleMode, a.Source = wire.Some(wire.ReceiveFirst), m.Source
@@ -154,7 +155,8 @@ func (l *link) release() {
 	}
 	l.ch, l.endpoint = nil, nil
 	ch.Close()
-	if l.session.forget(l); e != nil {
+	l.session.forget(l)
+	if e != nil {
 		e.released()
 	}
 	if l.dynamic != "" {

@@ -72,7 +72,8 @@ func (c *consumer) attach(m *wire.Attach) (err error) {
 	}
 	spec.NoAck = spec.Queue == rabbit.ReplyQueue
 	spec.Started = func(s *rabbit.Subscription) {
-		if c.subscription = s; spec.NoAck {
+		c.subscription = s
+		if spec.NoAck {
 			source.Address = wire.Some(convert.QueueAddress(c.ch.ReplyAddress()))
 		} else if source.Dynamic {
 			source.Address = wire.Some(convert.QueueAddress(spec.Queue))
@@ -161,7 +162,8 @@ func (c *consumer) AppendDelivery(b []byte, to *rabbit.Subscription, d *message.
 }
 
 func (c *consumer) flow(m wire.Flow) {
-	if c.credit.Drain = m.Drain; m.LinkCredit.Set {
+	c.credit.Drain = m.Drain
+	if m.LinkCredit.Set {
 		c.credit.Count, c.credit.Credit = m.DeliveryCount.Value, m.LinkCredit.Value
 	}
 	c.subscription.SetCredit(c.credit, m.Echo)

@@ -54,7 +54,11 @@ var errSettleSecond = refuse(notImplemented, "exactly-once settlement is not sup
 
 // appendGrant appends a flow that gives the client credit for n more messages.
 func (l *inbound) appendGrant(b []byte, n int) []byte {
-	return l.session.appendFlow(b, &wire.Flow{Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.count.Load()), LinkCredit: wire.Some(uint32(max(n, 0)))})
+	return l.session.appendFlow(b, &wire.Flow{
+		Handle:        wire.Some(l.handle),
+		DeliveryCount: wire.Some(l.count.Load()),
+		LinkCredit:    wire.Some(uint32(max(n, 0))),
+	})
 }
 
 // appendOutcome settles n deliveries with consecutive ids.
@@ -62,6 +66,12 @@ func (l *inbound) appendOutcome(b []byte, first, n uint32, state *wire.State) []
 	if before := -first; before > 0 && before < n { // some clients cannot read a range that wraps around
 		b, first, n = l.appendOutcome(b, first, before, state), 0, n-before
 	}
-	m := wire.Disposition{Role: wire.Receiver, First: first, Last: wire.Optional[uint32]{Value: first + n - 1, Set: n > 1}, Settled: true, State: *state}
+	m := wire.Disposition{
+		Role:    wire.Receiver,
+		First:   first,
+		Last:    wire.Optional[uint32]{Value: first + n - 1, Set: n > 1},
+		Settled: true,
+		State:   *state,
+	}
 	return m.Append(b, l.session.channel)
 }

@@ -162,10 +162,12 @@ func (r *responses) attach(m *wire.Attach) (err error) {
 }
 
 func (r *responses) flow(m wire.Flow) {
-	if r.state.Drain = m.Drain; m.LinkCredit.Set {
+	r.state.Drain = m.Drain
+	if m.LinkCredit.Set {
 		r.state.Update(m.DeliveryCount.Value, m.LinkCredit.Value)
 	}
-	if r.resume(); m.Echo && !m.Drain {
+	r.resume()
+	if m.Echo && !m.Drain {
 		r.conn.Send(func(b []byte) []byte { return r.AppendCredit(b, r.state) })
 	}
 }

@@ -56,7 +56,8 @@ func (p *publisher) attach(m *wire.Attach) error {
 		}
 		target.Address = wire.Some(convert.QueueAddress(name))
 	}
-	if p.anonymous = target.Address.Value == ""; !p.anonymous {
+	p.anonymous = target.Address.Value == ""
+	if !p.anonymous {
 		if err := p.resolve(target.Address.Value); err != nil {
 			return err
 		}
@@ -77,7 +78,8 @@ func (p *publisher) resolve(text string) (err error) {
 		return err
 	}
 	if name := p.to.queue(); name != "" && !rabbit.IsReplyAddress(name) {
-		if p.queue = name; len(p.conn.Broker().QueuesOf(p.conn.Vhost(), name)) == 0 {
+		p.queue = name
+		if len(p.conn.Broker().QueuesOf(p.conn.Vhost(), name)) == 0 {
 			return refusal.NoQueue(name, p.conn.Vhost())
 		}
 	}
@@ -128,7 +130,8 @@ func (p *publisher) enqueue() bool {
 	if p.failure != nil {
 		return false
 	}
-	if p.pending++; p.head < len(p.runs) {
+	p.pending++
+	if p.head < len(p.runs) {
 		if r := &p.runs[len(p.runs)-1]; r.settled == p.settled && (r.settled || r.first+r.n == p.id) {
 			r.n++
 			return true
@@ -165,7 +168,8 @@ func (p *publisher) publish(payload []byte) error {
 		ch.Skip(rabbit.Unroutable, nil)
 		return err
 	}
-	if ch.Skip(rabbit.Refused, err); condition == unauthorizedAccess || condition == decodeError {
+	ch.Skip(rabbit.Refused, err)
+	if condition == unauthorizedAccess || condition == decodeError {
 		return err
 	}
 	return nil
@@ -192,7 +196,8 @@ func (p *publisher) AppendConfirm(b []byte, c rabbit.Confirm) []byte {
 	case rabbit.Refused:
 		state = wire.State{Kind: wire.DescRejected, Error: errorOf(c.Reason)}
 	case rabbit.Unroutable:
-		if state.Kind = wire.DescReleased; p.queue != "" {
+		state.Kind = wire.DescReleased
+		if p.queue != "" {
 			failure = p.queueDeleted()
 		}
 	default:
@@ -205,7 +210,8 @@ func (p *publisher) AppendConfirm(b []byte, c rabbit.Confirm) []byte {
 		} else if c.Reason != nil && !errors.Is(c.Reason, broker.ErrRejected) {
 			failure = c.Reason // only a detach can report an invalid presettled message
 		}
-		if r.first, r.n, left = r.first+n, r.n-n, left-n; r.n == 0 {
+		r.first, r.n, left = r.first+n, r.n-n, left-n
+		if r.n == 0 {
 			p.head++
 		}
 		p.pending, p.unrenewed = p.pending-int(n), p.unrenewed+int(n)
@@ -236,7 +242,8 @@ func (p *publisher) fail(err error) {
 // failLocked records the link's first failure, and detaches if no message is pending.
 func (p *publisher) failLocked(err error) {
 	first := cmp.Or(p.failure, err)
-	if p.failure = first; p.pending == 0 {
+	p.failure = first
+	if p.pending == 0 {
 		p.conn.Post(func() { p.detach("transfer", first) })
 	}
 }
@@ -250,7 +257,8 @@ func (p *publisher) sendCredit() {
 }
 
 func (p *publisher) appendCreditLocked(b []byte) []byte {
-	if p.unrenewed = 0; p.conn.blocked.Load() {
+	p.unrenewed = 0
+	if p.conn.blocked.Load() {
 		return p.appendGrant(b, 0)
 	}
 	return p.appendGrant(b, publisherCredit-p.pending)

@@ -22,7 +22,9 @@ func TestPublishOutcomes(t *testing.T) {
 	p.declare("full", append(texts("x-overflow", "reject-publish", "x-max-length"), wire.Uint(1))...)
 	p.attach(to(""))
 	var burst []wire.Performative
-	for _, address := range []string{"q", "/queues/q", "/queues/none", "/exchanges/none", "", "/topic/a", "full", "full", "/exchanges/amq.topic/a", "q"} {
+	for _, address := range []string{
+		"q", "/queues/q", "/queues/none", "/exchanges/none", "", "/topic/a", "full", "full", "/exchanges/amq.topic/a", "q",
+	} {
 		burst = append(burst, p.transfer(sending, encode(address, "", wire.String("m"))))
 	}
 	p.send(burst...)
@@ -40,7 +42,11 @@ func TestConsumerOutcomes(t *testing.T) {
 	note := func(key string) wire.Value { return wire.Map(wire.Symbol(key), wire.String("v")) }
 	got := p.drain(0, 5)
 	for i, s := range []wire.State{
-		{Kind: wire.DescAccepted}, {Kind: wire.DescReleased}, {Kind: wire.DescModified, DeliveryFailed: true, Annotations: note("x-1")}, {Kind: wire.DescRejected}, {},
+		{Kind: wire.DescAccepted},
+		{Kind: wire.DescReleased},
+		{Kind: wire.DescModified, DeliveryFailed: true, Annotations: note("x-1")},
+		{Kind: wire.DescRejected},
+		{},
 	} {
 		p.settle(got[i], s)
 	}
@@ -68,7 +74,8 @@ func TestDrain(t *testing.T) {
 	p.declare("queue")
 	p.declare("stream", texts("x-queue-type", "stream")...)
 	created := make(chan struct{})
-	n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "topic", Partitions: 4, Replication: -1}}, false, func([]metadata.TopicResult) { close(created) })
+	n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "topic", Partitions: 4, Replication: -1}},
+		false, func([]metadata.TopicResult) { close(created) })
 	<-created
 	for _, a := range []*wire.Attach{from("queue"), from("topic"), filtered("stream", "rabbitmq:stream-offset-spec", wire.String("first"))} {
 		for range 5 {
@@ -148,7 +155,8 @@ func TestBadInput(t *testing.T) {
 	aborted := p.transfer(sending, good[:5])
 	split := p.transfer(sending, good[:5])
 	aborted.More, split.More = true, true
-	p.send(aborted, &wire.Transfer{Handle: sending, Aborted: true}, split, &wire.Transfer{Handle: sending, Payload: good[5:]}, p.transfer(sending, encode("", "", nested)))
+	p.send(aborted, &wire.Transfer{Handle: sending, Aborted: true}, split,
+		&wire.Transfer{Handle: sending, Payload: good[5:]}, p.transfer(sending, encode("", "", nested)))
 	equal(t, p.outcomes(2), "acc rej")
 	p.detached(decodeError)
 
@@ -210,7 +218,8 @@ func TestManagement(t *testing.T) {
 	p.ask("400", "PUT", "/queues/c", texts("durable", "yes")...)
 	p.ask("400", "GET", "/nodes")
 	p.ask("204", "PUT", "/exchanges/x")
-	p.ask("204", "POST", "/bindings", append(texts("source", "x", "destination_queue", "a/b", "binding_key", "k;&+ =", "arguments"), wire.Map(texts("n", "v")...))...)
+	p.ask("204", "POST", "/bindings",
+		append(texts("source", "x", "destination_queue", "a/b", "binding_key", "k;&+ =", "arguments"), wire.Map(texts("n", "v")...))...)
 	p.put("/exchanges/x/"+url.PathEscape("k;&+ ="), "m")
 	query := "/bindings?src=x&dstq=a%2Fb&key=" + url.QueryEscape("k;&+ =")
 	location, _ := slices.Collect(p.ask("200", "GET", query).Elements())[0].Get("location")

@@ -91,7 +91,8 @@ func (r *request) parseTarget(target string) (path string, err error) {
 		return "", err
 	}
 	if len(parts) > 1 && parts[0] != "auth" {
-		if r.name, parts[1] = parts[1], "*"; r.name == "" || strings.ContainsAny(r.name, "\r\n") {
+		r.name, parts[1] = parts[1], "*"
+		if r.name == "" || strings.ContainsAny(r.name, "\r\n") {
 			return "", refuse(invalidField, "bad name %q: it must not be empty or contain a line break", r.name)
 		}
 	}
@@ -151,7 +152,8 @@ func putQueue(r *request) (int, wire.Value, error) {
 	if err != nil {
 		return noContent(err)
 	}
-	if r.CountDeclaration(); created {
+	r.CountDeclaration()
+	if created {
 		return r.describeQueue(http.StatusCreated)
 	}
 	return r.describeQueue(http.StatusOK)
@@ -164,7 +166,8 @@ func (r *request) describeQueue(status int) (int, wire.Value, error) {
 		return noContent(refusal.NoQueue(r.name, r.Vhost()))
 	}
 	ready, consumers, err := r.CountQueue(r.name)
-	return status, r.encodeQueue(cmp.Or(all[0].Definition(), &queues.QueueDefinition{Durable: true}), all[0].Partition(), ready, consumers), err
+	return status, r.encodeQueue(cmp.Or(all[0].Definition(), &queues.QueueDefinition{Durable: true}),
+		all[0].Partition(), ready, consumers), err
 }
 
 // encodeQueue uses RabbitMQ's types, on which its clients rely. p is nil for direct replies.

@@ -37,7 +37,11 @@ func (l *link) Ready() bool {
 // AppendCredit implements rabbit.LinkProtocol.
 func (l *link) AppendCredit(b []byte, c rabbit.Credit) []byte {
 	m := &wire.Flow{
-		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(c.Count), LinkCredit: wire.Some(c.Credit), Available: wire.Some(c.Available), Drain: c.Drain,
+		Handle:        wire.Some(l.handle),
+		DeliveryCount: wire.Some(c.Count),
+		LinkCredit:    wire.Some(c.Credit),
+		Available:     wire.Some(c.Available),
+		Drain:         c.Drain,
 	}
 	if l.session.restOf == l {
 		l.session.after = m
@@ -53,7 +57,13 @@ func (l *link) appendMessage(b []byte, settled bool, parts ...[]byte) []byte {
 		left += len(p)
 	}
 	binary.BigEndian.PutUint32(l.tag[:], s.nextDelivery)
-	m := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(s.nextDelivery), DeliveryTag: l.tag[:], MessageFormat: wire.Some[uint32](0), Settled: settled}
+	m := wire.Transfer{
+		Handle:        l.handle,
+		DeliveryID:    wire.Some(s.nextDelivery),
+		DeliveryTag:   l.tag[:],
+		MessageFormat: wire.Some[uint32](0),
+		Settled:       settled,
+	}
 	s.nextDelivery++
 	for to := &b; left > 0; {
 		if s.frames > 0 {

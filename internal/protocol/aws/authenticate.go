@@ -40,7 +40,8 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 		if isAccount(c.Key) {
 			c.Account = c.Key
 		}
-		if c.Caller.Tenant = TenantOf(c.Account); c.Caller.Loopback && ofAnotherSite(r) {
+		c.Caller.Tenant = TenantOf(c.Account)
+		if c.Caller.Loopback && ofAnotherSite(r) {
 			c.Caller.Loopback, c.Caller.NotLocal = false, "a request from a web page of another origin does not count as local"
 		}
 		return sig, nil

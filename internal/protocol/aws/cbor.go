@@ -47,7 +47,8 @@ func (s *Shape) readCBOR(b []byte, v reflect.Value) error {
 		return nil
 	}
 	r := &cborReader{b: b}
-	if r.structure(s, v, 0); len(r.b) > 0 {
+	r.structure(s, v, 0)
+	if len(r.b) > 0 {
 		r.fail("there is something behind the map")
 	}
 	if r.err != nil {
@@ -100,7 +101,8 @@ func (r *cborReader) head(major byte) (n uint64) {
 		r.fail("a value that begins with %#02x where one of major type %d belongs", first, major>>5)
 		return 0
 	}
-	if r.next(1); info < 24 {
+	r.next(1)
+	if info < 24 {
 		return uint64(info)
 	}
 	for _, c := range r.next(1 << (info - 24)) {
@@ -209,7 +211,8 @@ func (r *cborReader) value(t *valueType, v reflect.Value, depth int) {
 	case aTimestamp:
 		v.SetInt(r.timestamp())
 	case aBoolean:
-		if v.SetBool(r.take(cborTrue)); !v.Bool() && !r.take(cborFalse) {
+		v.SetBool(r.take(cborTrue))
+		if !v.Bool() && !r.take(cborFalse) {
 			r.fail("a value is neither true nor false")
 		}
 	case aStructure:

@@ -30,10 +30,12 @@ func TestQueryFindsItsService(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?"+c.query, http.NoBody)
 		if c.signedFor != "" {
 			r.Header.Set("X-Amz-Date", "20260102T030405Z")
-			r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=any/20260102/us-east-1/"+c.signedFor+"/aws4_request, SignedHeaders=host, Signature=00")
+			r.Header.Set("Authorization",
+				"AWS4-HMAC-SHA256 Credential=any/20260102/us-east-1/"+c.signedFor+"/aws4_request, SignedHeaders=host, Signature=00")
 		}
 		w := httptest.NewRecorder()
-		if server.ServeHTTP(w, r); !strings.Contains(w.Body.String(), c.want) {
+		server.ServeHTTP(w, r)
+		if !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s, signed for %q: %s", c.query, c.signedFor, w.Body)
 		}
 	}

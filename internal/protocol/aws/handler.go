@@ -235,7 +235,8 @@ func (x *exchange) refuse(err error) {
 		x.s.log.Error("a request failed", "operation", x.operation.Name, "request", x.call.RequestID, "error", err)
 	}
 	e := x.call.explain(AsError(err))
-	if x.out.b = x.out.b[:0]; x.streaming {
+	x.out.b = x.out.b[:0]
+	if x.streaming {
 		x.writer().sendException(e)
 		return
 	}

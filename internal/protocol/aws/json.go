@@ -20,11 +20,13 @@ type jsonReader struct {
 // readJSON decodes b into the struct v. It modifies b.
 func (s *Shape) readJSON(b []byte, v reflect.Value) error {
 	r := &jsonReader{b: b}
-	if r.space(); r.at == len(b) { // no parameters
+	r.space()
+	if r.at == len(b) { // no parameters
 		return nil
 	}
 	r.structure(s, v, 0)
-	if r.space(); r.err == nil && r.at < len(r.b) {
+	r.space()
+	if r.err == nil && r.at < len(r.b) {
 		r.fail("there is something behind the object")
 	}
 	if r.err != nil {
@@ -54,7 +56,8 @@ func (r *jsonReader) space() {
 
 // peek returns the next non-whitespace byte, or 0 at the end of the input.
 func (r *jsonReader) peek() byte {
-	if r.space(); r.at < len(r.b) {
+	r.space()
+	if r.at < len(r.b) {
 		return r.b[r.at]
 	}
 	return 0
@@ -316,7 +319,8 @@ func (r *jsonReader) integer() int64 {
 	n, err := strconv.ParseInt(word, 10, 64)
 	if err != nil {
 		f, ferr := strconv.ParseFloat(word, 64) // 1.0 and 1e3 are whole numbers too
-		if n = int64(f); ferr != nil || float64(n) != f || f >= 1<<63 {
+		n = int64(f)
+		if ferr != nil || float64(n) != f || f >= 1<<63 {
 			r.fail("%q is not a whole number", word)
 		}
 	}

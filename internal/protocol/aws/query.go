@@ -92,7 +92,8 @@ func (s *Shape) set(v reflect.Value, path string, value []byte) error {
 	}
 	if f.item != "" {
 		var item string
-		if item, rest, _ = strings.Cut(rest, "."); item == "" {
+		item, rest, _ = strings.Cut(rest, ".")
+		if item == "" {
 			return nil // SDKs send an empty list as its name alone
 		}
 		if item != f.item { // ignoring it could drop a filter policy or a message attribute

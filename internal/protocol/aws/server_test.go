@@ -160,7 +160,8 @@ func TestHTTP2(t *testing.T) {
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	defer transport.CloseIdleConnections()
 	text := strings.Repeat("x", 1<<20)
-	status, body, _ := ask(t, &http.Client{Transport: transport}, "POST", "http://"+address, `{"Text":"`+text+`"}`, "X-Amz-Target", "Echo_1.Echo")
+	status, body, _ := ask(t, &http.Client{Transport: transport}, "POST",
+		"http://"+address, `{"Text":"`+text+`"}`, "X-Amz-Target", "Echo_1.Echo")
 	if status != 200 || !strings.Contains(body, text) {
 		t.Errorf("status %d, %d bytes", status, len(body))
 	}
@@ -172,7 +173,8 @@ func TestLargeRequests(t *testing.T) {
 	if status, _, _ := ask(t, http.DefaultClient, "POST", url, strings.Repeat(" ", maxBody), "X-Amz-Target", "Echo_1.Void"); status != 200 {
 		t.Errorf("as large as may be: %d", status)
 	}
-	if status, body, _ := ask(t, http.DefaultClient, "POST", url, strings.Repeat(" ", maxBody+1), "X-Amz-Target", "Echo_1.Void"); status != 413 {
+	if status, body, _ := ask(t, http.DefaultClient, "POST", url,
+		strings.Repeat(" ", maxBody+1), "X-Amz-Target", "Echo_1.Void"); status != 413 {
 		t.Errorf("larger: %d %s", status, body)
 	}
 	s.opts.Budget.SetLimit(1 << 20)

@@ -88,7 +88,8 @@ func shapeOf(t reflect.Type) *Shape {
 		if len(parts) > 1 && parts[1] != "" {
 			x.query, x.item, _ = strings.Cut(parts[1], ".")
 		}
-		if x.queryJSON = x.name; slices.Contains(parts[1:], "lower") {
+		x.queryJSON = x.name
+		if slices.Contains(parts[1:], "lower") {
 			x.queryJSON = strings.ToLower(x.name[:1]) + x.name[1:]
 		}
 		x.value = valueOf(f.Type, slices.Contains(parts[1:], "map"))
@@ -119,7 +120,8 @@ func valueOf(t reflect.Type, isMap bool) *valueType {
 		return &valueType{kind: aMap, shape: shapeOf(t.Elem())}
 	case t.Kind() == reflect.Slice:
 		return &valueType{kind: aList, item: valueOf(t.Elem(), false)}
-	case t.Kind() == reflect.Pointer && (t.Elem().Kind() == reflect.Int64 || t.Elem().Kind() == reflect.Bool || t.Elem().Kind() == reflect.Struct):
+	case t.Kind() == reflect.Pointer &&
+		(t.Elem().Kind() == reflect.Int64 || t.Elem().Kind() == reflect.Bool || t.Elem().Kind() == reflect.Struct):
 		v := valueOf(t.Elem(), false)
 		v.optional = true
 		return v

@@ -182,11 +182,13 @@ func FuzzJSON(f *testing.F) {
 		}
 		out := shape.appendJSON(nil, reflect.ValueOf(&got).Elem())
 		var again everything
-		if err := shape.readJSON(out, reflect.ValueOf(&again).Elem()); err != nil || string(again.Text) != string(got.Text) || again.URL != got.URL {
+		err := shape.readJSON(out, reflect.ValueOf(&again).Elem())
+		if err != nil || string(again.Text) != string(got.Text) || again.URL != got.URL {
 			t.Errorf("%q becomes %q, %v", got.Text, again.Text, err)
 		}
 		// encoding/json matches names case-insensitively, and the last one wins.
-		if known && strings.Count(strings.ToLower(string(b)), `body"`) == 1 && !strings.Contains(string(b), `\u`) && got.Text != nil && string(got.Text) != theirs.Body {
+		if known && strings.Count(strings.ToLower(string(b)), `body"`) == 1 &&
+			!strings.Contains(string(b), `\u`) && got.Text != nil && string(got.Text) != theirs.Body {
 			t.Errorf("the body is %q, and %q for encoding/json", got.Text, theirs.Body)
 		}
 	})

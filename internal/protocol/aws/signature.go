@@ -53,7 +53,8 @@ func signatureOf(r *http.Request) (*signature, error) {
 				s.sum = value
 			}
 		}
-		if s.at = r.Header.Get("X-Amz-Date"); s.at == "" {
+		s.at = r.Header.Get("X-Amz-Date")
+		if s.at == "" {
 			s.at = r.Header.Get("Date")
 		}
 	} else {
@@ -105,9 +106,11 @@ func (s *signature) verify(r *http.Request, body [sha256.Size]byte, secret []byt
 	}
 	switch {
 	case now.After(end):
-		return ErrRequestTooOld.Say("Signature expired: it is good until %s, and now is %s.", end.UTC().Format(longDate), now.UTC().Format(longDate))
+		return ErrRequestTooOld.Say("Signature expired: it is good until %s, and now is %s.",
+			end.UTC().Format(longDate), now.UTC().Format(longDate))
 	case at.After(now.Add(skew)):
-		return ErrBadSignature.Say("Signature not yet current: it was made at %s, and now is %s.", at.UTC().Format(longDate), now.UTC().Format(longDate))
+		return ErrBadSignature.Say("Signature not yet current: it was made at %s, and now is %s.",
+			at.UTC().Format(longDate), now.UTC().Format(longDate))
 	case at.UTC().Format(shortDate) != s.date:
 		return ErrBadSignature.Say("The date in Credential is not that of the signature.")
 	}

@@ -78,7 +78,8 @@ func (w *Writer) member(name string) []byte {
 
 // mark appends to b the byte that begins or ends an object or a list.
 func (w *Writer) mark(b []byte, inJSON, inCBOR byte) {
-	if w.follows = inCBOR == cborBreak; w.cbor {
+	w.follows = inCBOR == cborBreak
+	if w.cbor {
 		inJSON = inCBOR
 	}
 	w.out.b = append(b, inJSON)
@@ -100,7 +101,8 @@ func (w *Writer) End() { w.mark(w.out.b, '}', cborBreak) }
 // be present.
 func (w *Writer) EndWith(s *Shape, rest any) {
 	v, at := reflect.ValueOf(rest).Elem(), len(w.out.b)
-	if w.follows = true; w.cbor {
+	w.follows = true
+	if w.cbor {
 		b := s.appendCBOR(w.out.b, v)
 		w.out.b = append(b[:at], b[at+1:]...)
 		return

@@ -116,7 +116,8 @@ func (p *parser) comparison() condition {
 // attribute, which says nothing about the attribute as a whole.
 func (p *parser) comparand() (o operand, token string) {
 	before := p.tokens
-	if o = p.operand(); len(before)-len(p.tokens) == 1 {
+	o = p.operand()
+	if len(before)-len(p.tokens) == 1 {
 		token = before[0]
 	}
 	return o, token

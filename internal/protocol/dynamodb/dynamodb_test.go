@@ -34,7 +34,9 @@ func newClient(t *testing.T) *client { return clientOf(t, brokertest.Running(t))
 
 func clientOf(t *testing.T, b *broker.Broker) *client {
 	c := &client{t: t}
-	c.server = aws.New(aws.Options{Services: []aws.Service{New(Options{Broker: b, Access: c, Logger: slog.New(slog.NewTextHandler(&c.log, nil))})}})
+	c.server = aws.New(aws.Options{
+		Services: []aws.Service{New(Options{Broker: b, Access: c, Logger: slog.New(slog.NewTextHandler(&c.log, nil))})},
+	})
 	c.want("CreateTable", leaseSchema, active)
 	return c
 }

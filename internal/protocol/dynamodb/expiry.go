@@ -33,7 +33,8 @@ func (r *request) describeTimeToLive(*tableRef) (*timeToLiveOutput, error) {
 	}
 	out := new(timeToLiveOutput)
 	d := &out.TimeToLiveDescription
-	if d.TimeToLiveStatus = disabled; t.TimeToLive != "" {
+	d.TimeToLiveStatus = disabled
+	if t.TimeToLive != "" {
 		d.TimeToLiveStatus, d.AttributeName = enabled, t.TimeToLive
 	}
 	return out, nil

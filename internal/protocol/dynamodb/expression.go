@@ -43,7 +43,8 @@ func parse[T any](ph *placeholders, text string, rule func(*parser) T) (result T
 	}
 	p := &parser{placeholders: ph, all: tokenPattern.FindAllString(text, -1), equalities: row{}}
 	p.tokens = p.all
-	if result = rule(p); len(p.tokens) > 0 {
+	result = rule(p)
+	if len(p.tokens) > 0 {
 		p.unexpected()
 	}
 	return result, p.err
@@ -127,7 +128,8 @@ type operand func(row) *value
 func (p *parser) operand() operand {
 	if token := p.peek(); strings.HasPrefix(token, ":") {
 		v := p.ExpressionAttributeValues[token]
-		if p.take(token); v == nil {
+		p.take(token)
+		if v == nil {
 			p.fail("the attribute value %s is not defined.", token)
 		}
 		return func(row) *value { return v }

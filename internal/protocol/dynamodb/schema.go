@@ -163,7 +163,8 @@ func (s *schema) typeOf(name string) string {
 }
 
 func (s *schema) checkKey(k keySchema) error {
-	if len(k) == 0 || len(k) > 2 || k[0].KeyType != "HASH" || len(k) == 2 && (k[1].KeyType != "RANGE" || k[1].AttributeName == k[0].AttributeName) {
+	if len(k) == 0 || len(k) > 2 || k[0].KeyType != "HASH" ||
+		len(k) == 2 && (k[1].KeyType != "RANGE" || k[1].AttributeName == k[0].AttributeName) {
 		return errValidation.Say("A KeySchema has one HASH key, which may be followed by one RANGE key.")
 	}
 	for _, part := range k {

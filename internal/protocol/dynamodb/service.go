@@ -122,7 +122,8 @@ func ofBroker(err error) error {
 		return errThroughput.Say("%v", err)
 	case errors.Is(err, broker.ErrMirrored):
 		return errValidation.Say("The table or item cannot be changed: %v", err)
-	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrUnknownFate), errors.Is(err, broker.ErrClosed), errors.Is(err, broker.ErrPromoting):
+	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrUnknownFate),
+		errors.Is(err, broker.ErrClosed), errors.Is(err, broker.ErrPromoting):
 		return aws.ErrUnavailable.Say("%v", err)
 	}
 	return err

@@ -73,14 +73,16 @@ func (s *settings) set(c *aws.Call, in *settingsInput) error {
 	if in.ProvisionedThroughput != nil {
 		s.Capacity = *in.ProvisionedThroughput
 	}
-	if s.BillingMode = cmp.Or(in.BillingMode, s.BillingMode); s.BillingMode == payPerRequest {
+	s.BillingMode = cmp.Or(in.BillingMode, s.BillingMode)
+	if s.BillingMode == payPerRequest {
 		s.Capacity = capacity{}
 	}
 	s.TableClass = cmp.Or(in.TableClass, s.TableClass)
 	s.OnDemandThroughput = cmp.Or(in.OnDemandThroughput, s.OnDemandThroughput)
 	s.WarmThroughput = cmp.Or(in.WarmThroughput, s.WarmThroughput)
 	if e := in.SSESpecification; e != nil {
-		if s.Encryption = nil; e.Enabled {
+		s.Encryption = nil
+		if e.Enabled {
 			s.Encryption = &encryption{Status: enabled, SSEType: "KMS", KMSMasterKeyArn: e.KMSMasterKeyID}
 			return c.Tolerate("dynamodb", aws.NoEncryption, unsupported("encryption", "SSESpecification is not supported."))
 		}
@@ -100,7 +102,8 @@ type settingsOutput struct {
 
 func (s *settings) describe() settingsOutput {
 	out := settingsOutput{ProvisionedThroughput: s.Capacity, OnDemandThroughput: s.OnDemandThroughput, SSEDescription: s.Encryption}
-	if out.BillingModeSummary.BillingMode = provisioned; s.Capacity == (capacity{}) {
+	out.BillingModeSummary.BillingMode = provisioned
+	if s.Capacity == (capacity{}) {
 		out.BillingModeSummary.BillingMode = payPerRequest
 	}
 	out.TableClassSummary.TableClass = s.TableClass
@@ -145,7 +148,8 @@ func backupsOf(t *table, err error) (*backupsOutput, error) {
 	out := new(backupsOutput)
 	out.ContinuousBackupsDescription.ContinuousBackupsStatus = enabled
 	d := &out.ContinuousBackupsDescription.PointInTimeRecoveryDescription
-	if d.PointInTimeRecoveryStatus = disabled; t.Settings.RecoveryDays > 0 {
+	d.PointInTimeRecoveryStatus = disabled
+	if t.Settings.RecoveryDays > 0 {
 		d.PointInTimeRecoveryStatus, d.RecoveryPeriodInDays = enabled, t.Settings.RecoveryDays
 	}
 	return out, nil
@@ -170,12 +174,14 @@ func (r *request) updateContinuousBackups(in *updateBackupsInput) (*backupsOutpu
 	}
 	if spec.PointInTimeRecoveryEnabled {
 		const problem = "point-in-time recovery has no effect; use the cluster's backup"
-		if err := r.Tolerate("dynamodb", problem, unsupported("point-in-time recovery", "PointInTimeRecoverySpecification is not supported.")); err != nil {
+		err := r.Tolerate("dynamodb", problem, unsupported("point-in-time recovery", "PointInTimeRecoverySpecification is not supported."))
+		if err != nil {
 			return nil, err
 		}
 	}
 	return backupsOf(r.changeSettings(func(s *settings) error {
-		if s.RecoveryDays = 0; spec.PointInTimeRecoveryEnabled {
+		s.RecoveryDays = 0
+		if spec.PointInTimeRecoveryEnabled {
 			s.RecoveryDays = cmp.Or(spec.RecoveryPeriodInDays, maxRecoveryDays)
 		}
 		return nil

@@ -73,7 +73,8 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 		if err != nil {
 			return nil, err
 		}
-		if put.Delete = v == nil; !put.Delete {
+		put.Delete = v == nil
+		if !put.Delete {
 			if put.Value, err = encode(v, maxRow); err != nil {
 				return nil, err
 			}
@@ -110,7 +111,8 @@ func encode(v any, most int) ([]byte, error) {
 		return nil, fmt.Errorf("encoding an item: %w", err)
 	}
 	if len(b) > most {
-		return nil, unsupported("an item or key of this size", "An item or its key has exceeded the maximum allowed size: %d and %d bytes of JSON.", maxRow, maxKey)
+		return nil, unsupported("an item or key of this size",
+			"An item or its key has exceeded the maximum allowed size: %d and %d bytes of JSON.", maxRow, maxKey)
 	}
 	return b, nil
 }
@@ -134,7 +136,8 @@ func (r *request) empty(table string) error {
 	answers := make(chan error, deletesAtOnce)
 	for some := range slices.Chunk(all, deletesAtOnce) {
 		for _, s := range some {
-			r.Broker.Items.PutItem(r.Call, &item.Put{Key: r.key(table, s.Name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
+			r.Broker.Items.PutItem(r.Call, &item.Put{Key: r.key(table, s.Name), Was: s.Version, Delete: true},
+				false, func(_ *item.Item, err error) { answers <- err })
 		}
 		for range some {
 			err = cmp.Or(err, <-answers)

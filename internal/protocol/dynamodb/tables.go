@@ -28,7 +28,11 @@ type description struct {
 }
 
 func (r *request) describe(t *table) (description, error) {
-	d := description{table: *t, settingsOutput: t.Settings.describe(), TableArn: "arn:aws:dynamodb:" + r.Region + ":" + r.Account + ":table/" + r.name}
+	d := description{
+		table:          *t,
+		settingsOutput: t.Settings.describe(),
+		TableArn:       "arn:aws:dynamodb:" + r.Region + ":" + r.Account + ":table/" + r.name,
+	}
 	d.Settings, d.TimeToLive = settings{}, "" // omit both: DynamoDB's response has no such members
 	for i := range d.GlobalSecondaryIndexes {
 		x := &d.GlobalSecondaryIndexes[i]

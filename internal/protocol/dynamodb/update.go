@@ -81,7 +81,8 @@ func (u *update) changed(v *value, old row, depth int, room *int) (*value, error
 			return nil, err
 		}
 		b, err := encode(assigned, *room)
-		if *room -= len(b); err == nil && depth > 0 {
+		*room -= len(b)
+		if err == nil && depth > 0 {
 			err = assigned.normalize(depth) // the value is nested deeper than where it came from
 		}
 		return assigned, err
@@ -221,7 +222,8 @@ func (all attributeUpdates) update() (*update, error) {
 		case "ADD":
 			u.insert(at, add(at, func(row) *value { return x.Value }))
 		default:
-			return nil, unsupported("an Action with a value, other than PUT and ADD,", "The action %.20s with a value is not supported. %s", x.Action, subset)
+			return nil, unsupported("an Action with a value, other than PUT and ADD,",
+				"The action %.20s with a value is not supported. %s", x.Action, subset)
 		}
 	}
 	return u, nil

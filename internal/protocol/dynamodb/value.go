@@ -52,7 +52,9 @@ func (v *value) kind() string {
 	if v == nil {
 		return ""
 	}
-	set := []bool{v.S != nil, v.N != nil, v.B != nil, v.BOOL != nil, v.NULL != nil, v.SS != nil, v.NS != nil, v.BS != nil, v.L != nil, v.M != nil}
+	set := []bool{
+		v.S != nil, v.N != nil, v.B != nil, v.BOOL != nil, v.NULL != nil, v.SS != nil, v.NS != nil, v.BS != nil, v.L != nil, v.M != nil,
+	}
 	i := slices.Index(set, true)
 	if i < 0 || slices.Contains(set[i+1:], true) {
 		return ""

@@ -46,7 +46,8 @@ func resourceOf(r access.Rule) (a aclResource) {
 			a.kind = kind
 		}
 	}
-	switch a.name = r.Name; r.Matching {
+	a.name = r.Name
+	switch r.Matching {
 	case access.Prefixed:
 		a.pattern = kmsg.ACLResourcePatternTypePrefixed
 	case access.ByRegex:

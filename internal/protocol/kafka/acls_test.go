@@ -44,7 +44,8 @@ func (r *rig) listACLs(req *kmsg.DescribeACLsRequest) (list []string) {
 	r.t.Helper()
 	for _, x := range r.ask(req).(*kmsg.DescribeACLsResponse).Resources {
 		for _, a := range x.ACLs {
-			list = append(list, fmt.Sprintf("%s %s %s %s %s %s %s", a.PermissionType, a.Principal, a.Operation, x.ResourceType, x.ResourcePatternType, x.ResourceName, a.Host))
+			list = append(list, fmt.Sprintf("%s %s %s %s %s %s %s",
+				a.PermissionType, a.Principal, a.Operation, x.ResourceType, x.ResourcePatternType, x.ResourceName, a.Host))
 		}
 	}
 	return list
@@ -75,7 +76,8 @@ func TestACLs(t *testing.T) {
 		func(x *kmsg.CreateACLsRequestCreation) { x.PermissionType = kmsg.ACLPermissionTypeAny },
 	}
 	for version := int16(1); version <= 3; version++ {
-		if codes := r.createACLs(version, creation("orders"), creation("log", prefixed), creation("regex:^a|b$")); !slices.Equal(codes, []int16{0, 0, 0}) {
+		codes := r.createACLs(version, creation("orders"), creation("log", prefixed), creation("regex:^a|b$"))
+		if !slices.Equal(codes, []int16{0, 0, 0}) {
 			t.Fatalf("v%d: %v", version, codes)
 		}
 		for i, f := range bad {
@@ -84,7 +86,9 @@ func TestACLs(t *testing.T) {
 			}
 		}
 		want := []string{
-			"ALLOW User:ann READ TOPIC LITERAL orders *", "DENY User:ann READ TOPIC PREFIXED log ::ffff:10.0.0.1", "ALLOW User:ann READ TOPIC LITERAL regex:^a|b$ *",
+			"ALLOW User:ann READ TOPIC LITERAL orders *",
+			"DENY User:ann READ TOPIC PREFIXED log ::ffff:10.0.0.1",
+			"ALLOW User:ann READ TOPIC LITERAL regex:^a|b$ *",
 		}
 		if got := r.listACLs(everything(version)); !slices.Equal(got, want) {
 			t.Errorf("v%d: %q", version, got)
@@ -127,7 +131,8 @@ func TestImportedACLs(t *testing.T) {
 		creation("x", func(x *acl) { x.ResourceType, x.Operation = kmsg.ACLResourceTypeUser, kmsg.ACLOperationCreateTokens }),
 		creation("regex:^x"),
 	} {
-		want := fmt.Sprintf("%s %s %s %s %s %s %s", x.PermissionType, x.Principal, x.Operation, x.ResourceType, x.ResourcePatternType, x.ResourceName, x.Host)
+		want := fmt.Sprintf("%s %s %s %s %s %s %s",
+			x.PermissionType, x.Principal, x.Operation, x.ResourceType, x.ResourcePatternType, x.ResourceName, x.Host)
 		codes := r.createACLs(3, x)
 		find := &kmsg.DescribeACLsRequest{
 			Version: 3, ResourceType: x.ResourceType, ResourceName: &x.ResourceName, ResourcePatternType: x.ResourcePatternType,
@@ -166,7 +171,15 @@ func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 	if !reads(access.Principal{Name: "ann"}) || reads(access.Principal{Name: "deleted", Stored: true}) {
 		t.Error("without a rule, every valid login may read, and no other")
 	}
-	deny := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "acct:pay", Operation: access.OpAll, Deny: true, Host: access.Any}
+	deny := access.Rule{
+		Principal: "ann",
+		Type:      access.Topic,
+		Matching:  access.Literal,
+		Name:      "acct:pay",
+		Operation: access.OpAll,
+		Deny:      true,
+		Host:      access.Any,
+	}
 	b.Metadata.PutRules(nil, []access.Rule{deny}, func(err error) { done <- err })
 	if err := <-done; err != nil || reads(access.Principal{Name: "ann"}) {
 		t.Errorf("the denial does not hold (%v)", err)
@@ -244,7 +257,8 @@ func TestScramCredentials(t *testing.T) {
 		}
 	}
 	same("made", alter(func(q *kmsg.AlterUserSCRAMCredentialsRequest) {
-		q.Upsertions = append(q.Upsertions, put("ann", 1, 4096), put("ann", 2, 8192), put("bob", 1, 1), put("", 1, 4096), put("eve", 1, 4096), put("eve", 1, 4096))
+		q.Upsertions = append(q.Upsertions, put("ann", 1, 4096), put("ann", 2, 8192),
+			put("bob", 1, 1), put("", 1, 4096), put("eve", 1, 4096), put("eve", 1, 4096))
 		q.Deletions = append(q.Deletions, drop("nobody", 1), drop("max", 9))
 	}), "nobody 91", "max 33", "ann 0", "bob 93", " 93", "eve 92")
 	same("all", describe(), "ann 0 1:4096 2:8192")

@@ -113,7 +113,8 @@ func (a *adding) list(unseen bool) (ok bool) {
 			p.Partition = number
 			if !unseen {
 				var part *shard.Partition
-				if part, p.ErrorCode = a.find(access.Produce, asked.Topic, number); part != nil {
+				part, p.ErrorCode = a.find(access.Produce, asked.Topic, number)
+				if part != nil {
 					a.parts = append(a.parts, part.InTransaction())
 				}
 				ok = ok && p.ErrorCode == errNone

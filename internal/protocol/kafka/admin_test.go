@@ -148,7 +148,8 @@ func TestPartitionReassignments(t *testing.T) {
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: c.number, Replicas: c.replicas}},
 		}}
 		resp := r.ask(req).(*kmsg.AlterPartitionAssignmentsResponse)
-		if p := resp.Topics[0].Partitions[0]; resp.ErrorCode != errNone || p.ErrorCode != c.code || (p.ErrorMessage == nil) != (c.code == errNone) {
+		p := resp.Topics[0].Partitions[0]
+		if resp.ErrorCode != errNone || p.ErrorCode != c.code || (p.ErrorMessage == nil) != (c.code == errNone) {
 			t.Errorf("%s: %+v", c.name, resp)
 		}
 	}
@@ -270,7 +271,8 @@ func TestOffsetsTopicIsThere(t *testing.T) {
 	r.ask(find)
 	var got kmsg.MetadataResponseTopic
 	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); {
-		if got = r.ask(metadataRequest(12, offsetsTopic)).(*kmsg.MetadataResponse).Topics[0]; got.ErrorCode == errNone {
+		got = r.ask(metadataRequest(12, offsetsTopic)).(*kmsg.MetadataResponse).Topics[0]
+		if got.ErrorCode == errNone {
 			break
 		}
 	}
@@ -310,14 +312,21 @@ func TestBrokerSettings(t *testing.T) {
 		if cfg.Name <= last {
 			t.Errorf("%s comes after %s", cfg.Name, last)
 		}
-		if last = cfg.Name; cfg.Value == nil || cfg.Documentation == nil || *cfg.Documentation == "" || len(cfg.ConfigSynonyms) == 0 || cfg.ConfigType == 0 {
+		last = cfg.Name
+		if cfg.Value == nil || cfg.Documentation == nil || *cfg.Documentation == "" || len(cfg.ConfigSynonyms) == 0 || cfg.ConfigType == 0 {
 			t.Errorf("%+v", cfg)
 		}
 		found[cfg.Name] = *cfg.Value
 	}
 	for name, want := range map[string]string{
-		"log.cleaner.backoff.ms": "15000", "log.retention.ms": "604800000", "message.max.bytes": "1048588", "node.id": "1",
-		"log.dirs": "/the/data", "advertised.listeners": "PLAINTEXT://" + r.address, "offsets.retention.minutes": "10080", "transaction.max.timeout.ms": "900000",
+		"log.cleaner.backoff.ms":     "15000",
+		"log.retention.ms":           "604800000",
+		"message.max.bytes":          "1048588",
+		"node.id":                    "1",
+		"log.dirs":                   "/the/data",
+		"advertised.listeners":       "PLAINTEXT://" + r.address,
+		"offsets.retention.minutes":  "10080",
+		"transaction.max.timeout.ms": "900000",
 	} {
 		if found[name] != want {
 			t.Errorf("%s is %q, want %s", name, found[name], want)

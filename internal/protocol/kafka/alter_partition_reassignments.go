@@ -35,7 +35,8 @@ func alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsReq
 			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			p.Partition = asked.Partitions[j].Partition
 			code, message := c.reassign(asked.Topic, &asked.Partitions[j], mayGrow)
-			if p.ErrorCode = code; code != errNone {
+			p.ErrorCode = code
+			if code != errNone {
 				p.ErrorMessage = &message
 			}
 			answer.Partitions = append(answer.Partitions, p)
@@ -46,7 +47,9 @@ func alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsReq
 }
 
 // reassign validates one partition's assignment.
-func (c *call) reassign(topic string, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayGrow bool) (code int16, message string) {
+func (c *call) reassign(
+	topic string, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayGrow bool,
+) (code int16, message string) {
 	t := c.server.opts.Broker.Metadata.Topic(topic)
 	if t == nil || asked.Partition < 0 || int(asked.Partition) >= len(t.Partitions) {
 		return errUnknownTopicOrPartition, fmt.Sprintf("there is no partition %d", asked.Partition)

@@ -37,7 +37,8 @@ func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 			if p != nil && rp.StartOffset < 0 {
 				refused = errInvalidRequest
 			}
-			if t.Partitions[i].Partition, t.Partitions[i].ErrorCode = rp.Partition, refused; refused == errNone {
+			t.Partitions[i].Partition, t.Partitions[i].ErrorCode = rp.Partition, refused
+			if refused == errNone {
 				t.TopicID = p.Topic().UUID
 				resets = append(resets, shareReset{p, record.Offset(rp.StartOffset), &t.Partitions[i]})
 			}

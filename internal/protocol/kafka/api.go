@@ -205,7 +205,11 @@ var apis = []api{
 	},
 	{
 		key: 32, name: "DescribeConfigs", served: versions{1, 4}, maxFrame: maxFrame,
-		needs:  []permission{{access.DescribeConfigs, access.Topic}, {access.DescribeConfigs, access.Group}, {access.DescribeConfigs, access.Cluster}},
+		needs: []permission{
+			{access.DescribeConfigs, access.Topic},
+			{access.DescribeConfigs, access.Group},
+			{access.DescribeConfigs, access.Cluster},
+		},
 		handle: on(describeConfigs),
 	},
 	{

@@ -37,7 +37,8 @@ func BenchmarkProduce(b *testing.B) {
 			inFlight := 0
 			for b.Loop() {
 				r.client.write(frame)
-				if inFlight++; inFlight == 5 {
+				inFlight++
+				if inFlight == 5 {
 					r.skip(buf)
 					inFlight--
 				}
@@ -133,7 +134,8 @@ func BenchmarkProduceIdempotently(b *testing.B) {
 			}
 			b.ResetTimer()
 			for i, frame := range frames {
-				if r.client.write(frame); i >= 4 {
+				r.client.write(frame)
+				if i >= 4 {
 					r.skip(buf)
 				}
 			}

@@ -39,7 +39,8 @@ func describeClientQuotas(c *call, req *kmsg.DescribeClientQuotasRequest) {
 		e := kmsg.NewDescribeClientQuotasResponseEntry()
 		for _, s := range q.For {
 			x := kmsg.NewDescribeClientQuotasResponseEntryEntity()
-			if x.Type = s.Kind; !s.Default {
+			x.Type = s.Kind
+			if !s.Default {
 				x.Name = &s.Name
 			}
 			e.Entity = append(e.Entity, x)
@@ -61,7 +62,8 @@ func checkComponents(list []kmsg.DescribeClientQuotasRequestComponent) error {
 			return fmt.Errorf("%w: there are no quotas for '%s'", broker.ErrInvalidQuota, x.EntityType)
 		case slices.ContainsFunc(list[:i], func(o kmsg.DescribeClientQuotasRequestComponent) bool { return o.EntityType == x.EntityType }):
 			return fmt.Errorf("%w: the filter names '%s' twice", broker.ErrInvalidQuota, x.EntityType)
-		case x.MatchType < kmsg.QuotasMatchTypeExact || x.MatchType > kmsg.QuotasMatchTypeAny || (x.MatchType == kmsg.QuotasMatchTypeExact) != (x.Match != nil):
+		case x.MatchType < kmsg.QuotasMatchTypeExact || x.MatchType > kmsg.QuotasMatchTypeAny ||
+			(x.MatchType == kmsg.QuotasMatchTypeExact) != (x.Match != nil):
 			return fmt.Errorf("%w: a filter is for a name, the default, or any", broker.ErrInvalidQuota)
 		}
 	}
@@ -72,7 +74,8 @@ func checkComponents(list []kmsg.DescribeClientQuotasRequestComponent) error {
 func asked(req *kmsg.DescribeClientQuotasRequest, q *access.Quota) bool {
 	for _, x := range req.Components {
 		i := slices.IndexFunc(q.For, func(s access.Subject) bool { return s.Kind == x.EntityType })
-		if i < 0 || x.MatchType == kmsg.QuotasMatchTypeDefault && !q.For[i].Default || x.Match != nil && (q.For[i].Default || q.For[i].Name != *x.Match) {
+		if i < 0 || x.MatchType == kmsg.QuotasMatchTypeDefault && !q.For[i].Default ||
+			x.Match != nil && (q.For[i].Default || q.For[i].Name != *x.Match) {
 			return false
 		}
 	}

@@ -59,7 +59,10 @@ func TestFetchDoesNotWaitForTheBucket(t *testing.T) {
 	req.MaxWaitMillis = 600_000
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchPartition(1, 0))
 	both := r.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions
-	r.is(fmt.Sprint(both[0].ErrorCode, both[0].HighWatermark, len(both[0].RecordBatches), values(t, both[1].RecordBatches)), "0 4 0 map[0:hot]")
+	r.is(
+		fmt.Sprint(both[0].ErrorCode, both[0].HighWatermark, len(both[0].RecordBatches), values(t, both[1].RecordBatches)),
+		"0 4 0 map[0:hot]",
+	)
 
 	req.Topics[0].Partitions = req.Topics[0].Partitions[:1]
 	sent := r.send(req)
@@ -67,7 +70,13 @@ func TestFetchDoesNotWaitForTheBucket(t *testing.T) {
 	release()
 	got := values(t, r.receive(req, sent).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 	r.is(got[0]+got[1]+got[3], "abc")
-	for at, want := range map[int64]int64{earliestTimestamp: 0, earliestLocalTimestamp: 3, latestTieredTimestamp: 2, earliestPendingUpload: 3, 0: 0} {
+	for at, want := range map[int64]int64{
+		earliestTimestamp:      0,
+		earliestLocalTimestamp: 3,
+		latestTieredTimestamp:  2,
+		earliestPendingUpload:  3,
+		0:                      0,
+	} {
 		r.is(r.listOffset(11, "t", at).Offset, want)
 	}
 }

@@ -33,11 +33,13 @@ func (s *Server) newConn(nc net.Conn) *conn {
 		listen.Reset(nc)
 		c.Abort()
 	}
-	if _, c.session.secure = listen.TLSState(nc); c.session.secure {
+	_, c.session.secure = listen.TLSState(nc)
+	if c.session.secure {
 		c.identify()
 	}
 	c.session.introduce(nc.RemoteAddr().String(), nc.LocalAddr().String())
-	if c.socket = listen.NewSocket(nc); c.socket != nil {
+	c.socket = listen.NewSocket(nc)
+	if c.socket != nil {
 		a := s.flushers.Assign()
 		c.pipe.prompt, c.pipe.here = func() { a.Add(c) }, c.Flush
 		c.session.run.Watch(s.poller, c.socket, c.take)
@@ -276,13 +278,15 @@ func (c *conn) readFrame() (*wire.Frame, error) {
 		if err := c.readFull(f.B[have:]); err != nil {
 			return nil, fmt.Errorf("reading a request of %d bytes: %w", n, err)
 		}
-		if have = len(f.B); have == n {
+		have = len(f.B)
+		if have == n {
 			return f, nil
 		}
 		if err := c.session.incoming.Await(wire.FrameMemory(n)); err != nil {
 			return nil, err
 		}
-		if size *= readGrowth; size*readGrowth > n {
+		size *= readGrowth
+		if size*readGrowth > n {
 			size = n // skip the last growth step, so that old and new buffer together stay near the reservation
 		}
 		f = f.Grow(size)
@@ -301,7 +305,8 @@ func (c *conn) readFull(b []byte) error {
 		requests.BeginTransfer()
 		n, err := c.in.Read(b)
 		requests.EndTransfer(n)
-		if b = b[n:]; err != nil && len(b) > 0 {
+		b = b[n:]
+		if err != nil && len(b) > 0 {
 			return err
 		}
 	}
@@ -425,7 +430,8 @@ func (c *conn) work(promptOnly bool) error {
 func (c *conn) flush(promptOnly bool) error {
 	if promptOnly {
 		n, err := c.socket.Write(c.out.B[c.sent:])
-		if c.sent += n; err == nil && c.sent < len(c.out.B) {
+		c.sent += n
+		if err == nil && c.sent < len(c.out.B) {
 			return nil
 		}
 		c.flushed()
@@ -462,7 +468,8 @@ func (c *conn) write() error {
 		}
 		memory.Answers.BeginTransfer()
 		n, err := listen.WriteBuffers(c.nc, &c.part)
-		if memory.Answers.EndTransfer(int(n)); err != nil {
+		memory.Answers.EndTransfer(int(n))
+		if err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,8 @@ func consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
 		return &answer.ErrorCode, &answer.AuthorizedOperations
 	}, func(i int, d *group.Description, err error) {
 		answer := &resp.Groups[i]
-		if answer.ErrorCode, answer.ErrorMessage = c.describeRefusal(d, group.Consumer, err); answer.ErrorCode == errNone {
+		answer.ErrorCode, answer.ErrorMessage = c.describeRefusal(d, group.Consumer, err)
+		if answer.ErrorCode == errNone {
 			describeConsumerGroup(answer, d)
 		}
 	})

@@ -95,7 +95,8 @@ func TestPatternMatchesWholeNamesThatTheMemberSees(t *testing.T) {
 	r.topic("log-b", 8)
 	got = append(got, c.beat(errNone))
 	r.drop("log-a")
-	if got = append(got, c.beat(errNone)); !slices.Equal(got, []int{1, 9, 8}) {
+	got = append(got, c.beat(errNone))
+	if !slices.Equal(got, []int{1, 9, 8}) {
 		t.Errorf("partitions after each heartbeat: %v", got)
 	}
 	r.consumer("g", "b", "log-secret").beat(errTopicAuthorizationFailed)

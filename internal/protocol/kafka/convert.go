@@ -124,7 +124,8 @@ func (s *Server) placementOf(p replicated) placement {
 		if n == leader {
 			continue
 		}
-		if x.replicas = append(x.replicas, nodeID(n)); p.Offline(n) {
+		x.replicas = append(x.replicas, nodeID(n))
+		if p.Offline(n) {
 			x.offline = append(x.offline, nodeID(n))
 		} else if f := s.opts.Followers; leader != 0 && (f == nil || !f.Lags(p.Shard(), n)) {
 			x.inSync = append(x.inSync, nodeID(n))

@@ -54,7 +54,9 @@ func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 }
 
 // newTopic converts a requested topic to the broker's type, or rejects it.
-func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsRequestTopic) (t metadata.NewTopic, code int16, message string) {
+func (c *call) newTopic(
+	req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsRequestTopic,
+) (t metadata.NewTopic, code int16, message string) {
 	same := func(o kmsg.CreateTopicsRequestTopic) bool { return o.Topic == asked.Topic }
 	if i := slices.IndexFunc(req.Topics, same); slices.ContainsFunc(req.Topics[i+1:], same) {
 		return t, errInvalidRequest, "the request names the topic more than once"

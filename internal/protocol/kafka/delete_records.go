@@ -33,12 +33,14 @@ func deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 			answer := &topic.Partitions[j]
 			answer.Partition, answer.LowWatermark = p.Partition, -1
 			part, code := c.find(access.Delete, asked.Topic, p.Partition)
-			if answer.ErrorCode = code; code != errNone {
+			answer.ErrorCode = code
+			if code != errNone {
 				continue
 			}
 			pending.Add(1)
 			part.DeleteRecordsExactly(c.session, record.Offset(p.Offset), func(logStart record.Offset, err error) {
-				if answer.ErrorCode = codeOf(err); err == nil {
+				answer.ErrorCode = codeOf(err)
+				if err == nil {
 					answer.LowWatermark = int64(logStart)
 				}
 				settled()

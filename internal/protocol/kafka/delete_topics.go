@@ -81,7 +81,9 @@ func deletions(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 
 // topicToDelete resolves a topic to delete, or returns an error code. The id of a topic that
 // the caller may not see is reported as unknown.
-func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []metadata.TopicRef) (ref metadata.TopicRef, code int16, message string) {
+func (c *call) topicToDelete(
+	asked *kmsg.DeleteTopicsRequestTopic, doomed []metadata.TopicRef,
+) (ref metadata.TopicRef, code int16, message string) {
 	b := c.server.opts.Broker
 	var t *shard.Topic
 	if asked.Topic != nil {
@@ -91,7 +93,8 @@ func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []meta
 		if !c.allows(access.Delete, access.Topic, *asked.Topic) {
 			return ref, errTopicAuthorizationFailed, "not allowed to delete the topic"
 		}
-		if t = b.Metadata.Topic(*asked.Topic); t == nil {
+		t = b.Metadata.Topic(*asked.Topic)
+		if t == nil {
 			return ref, c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 		}
 	} else {

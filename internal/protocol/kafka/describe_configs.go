@@ -50,7 +50,8 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 		answer := kmsg.NewDescribeConfigsResponseResource()
 		answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
 		settings, code, message := c.settingsOf(asked.ResourceType, asked.ResourceName)
-		if answer.ErrorCode = code; code != errNone {
+		answer.ErrorCode = code
+		if code != errNone {
 			answer.ErrorMessage = &message
 		}
 		for i := range settings {
@@ -117,7 +118,9 @@ func (c *call) topicSettings(config []metadata.Config, inherits bool) []configEn
 // entriesOf returns an entry for every setting in defs. The second parameter holds, in any
 // order, the values that are set on the topic or group itself; these values are reported with
 // the given source.
-func entriesOf(defs iter.Seq[*kafkaconfig.Def], own []kafkaconfig.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot) (out []configEntry) {
+func entriesOf(
+	defs iter.Seq[*kafkaconfig.Def], own []kafkaconfig.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot,
+) (out []configEntry) {
 	for d := range defs {
 		var values []synonym
 		if i := slices.IndexFunc(own, func(p kafkaconfig.Pair) bool { return p.Name == d.Name }); i >= 0 {

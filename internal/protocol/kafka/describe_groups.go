@@ -28,11 +28,18 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 		return &answer.ErrorCode, &answer.AuthorizedOperations
 	}, func(i int, d *group.Description, err error) {
 		answer := &resp.Groups[i]
-		if answer.ErrorCode = coordinatorCode(err); err == nil {
+		answer.ErrorCode = coordinatorCode(err)
+		if err == nil {
 			describeGroup(answer, d, req.Version)
 		}
 		if detailed {
-			details := wire.GroupDetails{Type: d.Type.String(), Epoch: d.Generation, Reason: d.Cause.Reason.String(), Cause: d.Cause.String(), At: int64(d.Cause.At)}
+			details := wire.GroupDetails{
+				Type:   d.Type.String(),
+				Epoch:  d.Generation,
+				Reason: d.Cause.Reason.String(),
+				Cause:  d.Cause.String(),
+				At:     int64(d.Cause.At),
+			}
 			details.AddTo(&answer.UnknownTags)
 			wire.SetMissedRecords(&answer.UnknownTags, c.visibleMissed(d))
 			wire.SetTrackedTopics(&answer.UnknownTags, c.visibleTracked(d))
@@ -45,7 +52,12 @@ func (c *call) visibleMissed(d *group.Description) (all []wire.MissedRecords) {
 	for _, m := range d.Missed {
 		if c.may(access.Describe, access.Topic, m.Name) {
 			all = append(all, wire.MissedRecords{
-				Topic: m.Name, Partition: m.Partition, Count: m.Count, CountedTo: int64(m.CountedTo), Backlog: m.Backlog, DeletedBacklog: m.DeletedBacklog,
+				Topic:          m.Name,
+				Partition:      m.Partition,
+				Count:          m.Count,
+				CountedTo:      int64(m.CountedTo),
+				Backlog:        m.Backlog,
+				DeletedBacklog: m.DeletedBacklog,
 			})
 		}
 	}

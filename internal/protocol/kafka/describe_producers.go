@@ -34,7 +34,8 @@ func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 			p, refused := c.find(access.Consume, asked.Topic, number)
 			var r *shard.Replica
 			if refused == errNone {
-				if r = p.Replica(); r == nil {
+				r = p.Replica()
+				if r == nil {
 					refused = errNotLeaderOrFollower
 				}
 			}

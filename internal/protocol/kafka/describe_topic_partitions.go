@@ -95,7 +95,8 @@ func (d *topicPages) add(name string) bool {
 		first = min(int(d.first), len(t.Partitions))
 	}
 	last := min(first+d.room, len(t.Partitions))
-	if d.room -= last - first; last < len(t.Partitions) {
+	d.room -= last - first
+	if last < len(t.Partitions) {
 		next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
 		next.Topic, next.Partition = name, int32(last)
 		d.resp.NextCursor = &next

@@ -64,7 +64,8 @@ func leaderless(t *shard.Topic, kind int8) kmsg.ElectLeadersResponseTopic {
 	for _, at := range t.Partitions {
 		p := kmsg.NewElectLeadersResponseTopicPartition()
 		p.Partition = at.Number()
-		if p.ErrorCode, p.ErrorMessage = election(t, p.Partition, kind); p.ErrorCode != errElectionNotNeeded {
+		p.ErrorCode, p.ErrorMessage = election(t, p.Partition, kind)
+		if p.ErrorCode != errElectionNotNeeded {
 			answer.Partitions = append(answer.Partitions, p)
 		}
 	}

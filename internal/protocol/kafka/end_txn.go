@@ -29,7 +29,8 @@ func endTxn(c *call, req *kmsg.EndTxnRequest) {
 		Bumps: req.Version >= 5,
 	}
 	c.server.opts.Broker.Groups.EndTransaction(end, func(r txn.Reply, err error) {
-		if resp.ErrorCode = transactionCode(err, req.Version < 2); err == nil {
+		resp.ErrorCode = transactionCode(err, req.Version < 2)
+		if err == nil {
 			resp.ProducerID, resp.ProducerEpoch = r.Producer, r.Epoch
 		}
 		c.reply(resp)

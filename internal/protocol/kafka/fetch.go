@@ -157,7 +157,8 @@ func (f *fetchCall) open() {
 	}
 	session.mu.Lock()
 	defer session.mu.Unlock()
-	if f.code = session.check(f.req.SessionEpoch, f.header.Version >= firstTopicIDVersion); f.code != errNone {
+	f.code = session.check(f.req.SessionEpoch, f.header.Version >= firstTopicIDVersion)
+	if f.code != errNone {
 		return
 	}
 	session.update(&f.req)
@@ -214,7 +215,8 @@ func (f *fetchCall) resolve() {
 func (f *fetchCall) topic(key fetchKey) (t *shard.Topic, refused int16) {
 	name := key.name
 	if f.header.Version >= firstTopicIDVersion {
-		if t = f.server.opts.Broker.Metadata.TopicByID(key.id); t == nil {
+		t = f.server.opts.Broker.Metadata.TopicByID(key.id)
+		if t == nil {
 			return nil, f.unknown()
 		}
 		name = t.Name
@@ -278,16 +280,19 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 		return
 	}
 	a := &p.found
-	if a.code = f.checkEpoch(p.partition, p.leaderEpoch); a.code != errNone {
+	a.code = f.checkEpoch(p.partition, p.leaderEpoch)
+	if a.code != errNone {
 		if a.code == errUnknownTopicOrPartition {
 			a.code = f.unknown() // deleted while the call waited
 		}
 		return
 	}
-	if a.code = f.locate(p); a.code != errNone || a.diverges {
+	a.code = f.locate(p)
+	if a.code != errNone || a.diverges {
 		return
 	}
-	if a.preferred = f.nearerReplica(p); a.preferred == 0 {
+	a.preferred = f.nearerReplica(p)
+	if a.preferred == 0 {
 		f.readRecords(p, left, first)
 	}
 }

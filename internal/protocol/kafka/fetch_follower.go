@@ -42,7 +42,8 @@ func (f *fetchCall) readAtFollower(p *fetchPart, left int, first bool) bool {
 			a.highWatermark, a.lastStable, a.preferred, a.early = int64(high), int64(stable), leader, true
 			return true
 		}
-		if a.code = f.locate(p); a.code == errNone && !a.diverges {
+		a.code = f.locate(p)
+		if a.code == errNone && !a.diverges {
 			f.readRecords(p, left, first)
 		}
 		if a.code == errNone && !a.diverges || fault.On(fault.FollowerOutOfRange) {

@@ -116,12 +116,14 @@ func TestLeaderServesAClientThatCannotUseTheFollower(t *testing.T) {
 	now := time.Hour
 	for _, seconds := range []int{0, 1, 2, 4, 8, 16, 32, 32} {
 		sent.note(1, 7)
-		if rest := time.Duration(seconds) * time.Second; sent.due(1, 7, now) != (rest == 0) || rest > 0 && sent.due(1, 8, now+rest-1) || !sent.due(1, 8, now+rest) {
+		rest := time.Duration(seconds) * time.Second
+		if sent.due(1, 7, now) != (rest == 0) || rest > 0 && sent.due(1, 8, now+rest-1) || !sent.due(1, 8, now+rest) {
 			t.Errorf("the leader does not serve for %v", rest)
 		}
 		now += time.Hour
 	}
-	if sent.note(1, 7); !sent.due(1, 8, now) {
+	sent.note(1, 7)
+	if !sent.due(1, 8, now) {
 		t.Error("a client that has made progress is not redirected")
 	}
 }

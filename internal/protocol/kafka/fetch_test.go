@@ -326,7 +326,8 @@ func testFetchSession(t *testing.T, version int16) {
 		t.Fatalf("opening: %+v", resp)
 	}
 	// Without changes the response is empty.
-	if resp = step(empty(), id, 1); resp.ErrorCode != errNone || resp.SessionID != id || len(resp.Topics) != 0 {
+	resp = step(empty(), id, 1)
+	if resp.ErrorCode != errNone || resp.SessionID != id || len(resp.Topics) != 0 {
 		t.Fatalf("nothing new: %+v", resp)
 	}
 	// Only the changed partition is in the response.
@@ -336,12 +337,14 @@ func testFetchSession(t *testing.T, version int16) {
 		t.Fatalf("new in b: %+v", resp)
 	}
 	// A changed offset is remembered.
-	if resp = step(fetchRequest(version, "b", b, 1), id, 3); len(resp.Topics) != 0 {
+	resp = step(fetchRequest(version, "b", b, 1), id, 3)
+	if len(resp.Topics) != 0 {
 		t.Fatalf("at the end of b: %+v", resp)
 	}
 	// A wrong epoch is refused and changes nothing.
 	for _, e := range []int32{2, 5} {
-		if resp = step(empty(), id, e); resp.ErrorCode != errInvalidFetchSessionEpoch || len(resp.Topics) != 0 {
+		resp = step(empty(), id, e)
+		if resp.ErrorCode != errInvalidFetchSessionEpoch || len(resp.Topics) != 0 {
 			t.Fatalf("epoch %d: %+v", e, resp)
 		}
 	}
@@ -351,7 +354,8 @@ func testFetchSession(t *testing.T, version int16) {
 	ft.Topic, ft.TopicID, ft.Partitions = "b", b, []int32{0}
 	forget.ForgottenTopics = append(forget.ForgottenTopics, ft)
 	r.write("b", "y")
-	if resp = step(forget, id, 4); resp.ErrorCode != errNone || len(resp.Topics) != 0 {
+	resp = step(forget, id, 4)
+	if resp.ErrorCode != errNone || len(resp.Topics) != 0 {
 		t.Fatalf("b is forgotten: %+v", resp)
 	}
 	// Topic ids and names are not mixed in a session.
@@ -361,14 +365,17 @@ func testFetchSession(t *testing.T, version int16) {
 	}
 	mixed := empty()
 	mixed.Version = other
-	if resp = step(mixed, id, 5); resp.ErrorCode != errFetchSessionTopicIDError {
+	resp = step(mixed, id, 5)
+	if resp.ErrorCode != errFetchSessionTopicIDError {
 		t.Fatalf("version %d: %+v", other, resp)
 	}
 	// The last request ends the session.
-	if resp = step(fetchRequest(version, "a", a, 0), id, finalEpoch); resp.ErrorCode != errNone || resp.SessionID != sessionless || len(resp.Topics) != 1 {
+	resp = step(fetchRequest(version, "a", a, 0), id, finalEpoch)
+	if resp.ErrorCode != errNone || resp.SessionID != sessionless || len(resp.Topics) != 1 {
 		t.Fatalf("closing: %+v", resp)
 	}
-	if resp = step(empty(), id, 5); resp.ErrorCode != errFetchSessionIDNotFound {
+	resp = step(empty(), id, 5)
+	if resp.ErrorCode != errFetchSessionIDNotFound {
 		t.Fatalf("after the end: %+v", resp)
 	}
 }

@@ -208,13 +208,16 @@ func TestHeartbeatInAllVersions(t *testing.T) {
 		if code := beat(); code != errNone {
 			t.Errorf("heartbeat: %d", code)
 		}
-		if req.InstanceID = new("A"); beat() != errNone {
+		req.InstanceID = new("A")
+		if beat() != errNone {
 			t.Error("refused with its instance id")
 		}
-		if req.Generation = 2; beat() != errIllegalGeneration {
+		req.Generation = 2
+		if beat() != errIllegalGeneration {
 			t.Error("another generation is not refused")
 		}
-		if req.MemberID = "x"; version >= 3 && beat() != errFencedInstanceID {
+		req.MemberID = "x"
+		if version >= 3 && beat() != errFencedInstanceID {
 			t.Error("another holder of the instance id is not fenced")
 		}
 	})

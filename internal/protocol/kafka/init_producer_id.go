@@ -22,7 +22,8 @@ func initProducerID(c *call, req *kmsg.InitProducerIDRequest) {
 		resp.ErrorCode = errClusterAuthorizationFailed
 	case req.TransactionalID == nil:
 		c.server.opts.Broker.Groups.AllocateProducerID(func(id int64, err error) {
-			if resp.ErrorCode = coordinatorCode(err); err == nil {
+			resp.ErrorCode = coordinatorCode(err)
+			if err == nil {
 				resp.ProducerID, resp.ProducerEpoch = id, 0
 			}
 			c.reply(resp)
@@ -50,7 +51,8 @@ func (c *call) initTransactions(req *kmsg.InitProducerIDRequest, resp *kmsg.Init
 		return
 	}
 	c.server.opts.Broker.Groups.InitTransactions(init, func(r txn.Reply, err error) {
-		if resp.ErrorCode = transactionCode(err, req.Version < 4); err == nil {
+		resp.ErrorCode = transactionCode(err, req.Version < 4)
+		if err == nil {
 			resp.ProducerID, resp.ProducerEpoch = r.Producer, r.Epoch
 		}
 		c.reply(resp)

@@ -100,7 +100,8 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 		answer.ErrorCode = errUnsupportedVersion
 		return
 	}
-	if answer.ErrorCode = c.checkEpoch(p, asked.CurrentLeaderEpoch); answer.ErrorCode != errNone {
+	answer.ErrorCode = c.checkEpoch(p, asked.CurrentLeaderEpoch)
+	if answer.ErrorCode != errNone {
 		return
 	}
 	limit := p.LastReplica().HighWatermark()

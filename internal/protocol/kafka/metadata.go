@@ -59,7 +59,8 @@ func (m *metadataCall) translateNames() {
 			continue
 		}
 		t := m.server.opts.Broker.Metadata.TopicOf(metadata.DefaultTenant, *asked.Topic)
-		if t != nil && t.Spelled != nil && m.server.opts.Broker.Metadata.Topic(t.Spelled.Name) == t.Spelled && m.may(access.Describe, access.Topic, t.Spelled.Name) {
+		if t != nil && t.Spelled != nil && m.server.opts.Broker.Metadata.Topic(t.Spelled.Name) == t.Spelled &&
+			m.may(access.Describe, access.Topic, t.Spelled.Name) {
 			m.req.Topics[i].Topic = new(t.Spelled.Name)
 		}
 	}

@@ -33,7 +33,8 @@ func (b *bearer) step(message []byte) (answer []byte, who *identity, err error) 
 		return nil, nil, errors.New("the message is not a GS2 header followed by auth=Bearer TOKEN")
 	}
 	var expires time.Time
-	switch b.user, expires, err = b.server.opts.Tokens.Verify(token); {
+	b.user, expires, err = b.server.opts.Tokens.Verify(token)
+	switch {
 	case err != nil:
 		return nil, nil, err
 	case role != "" && role != b.user:

@@ -112,7 +112,8 @@ func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t 
 	if !c.allows(a, access.Topic, name) {
 		return nil, errTopicAuthorizationFailed
 	}
-	if t = c.server.opts.Broker.Metadata.Topic(name); t == nil {
+	t = c.server.opts.Broker.Metadata.Topic(name)
+	if t == nil {
 		return nil, errUnknownTopicOrPartition
 	}
 	return t, errNone

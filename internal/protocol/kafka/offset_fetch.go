@@ -115,7 +115,9 @@ type place struct{ topic, partition int }
 
 // wanted returns the partitions to look up and their positions in the response. For partitions
 // that cannot be looked up, it sets the error code in the response.
-func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) (parts []coordinator.GroupPartition, at []place) {
+func (f *fetchingOffsets) wanted(
+	asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup,
+) (parts []coordinator.GroupPartition, at []place) {
 	parts = []coordinator.GroupPartition{}
 	for i := range asked.Topics {
 		t := f.topic(&asked.Topics[i], answer)
@@ -135,7 +137,9 @@ func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *km
 }
 
 // topic adds a topic to an answer.
-func (f *fetchingOffsets) topic(asked *kmsg.OffsetFetchRequestGroupTopic, answer *kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponseGroupTopic {
+func (f *fetchingOffsets) topic(
+	asked *kmsg.OffsetFetchRequestGroupTopic, answer *kmsg.OffsetFetchResponseGroup,
+) *kmsg.OffsetFetchResponseGroupTopic {
 	t := kmsg.NewOffsetFetchResponseGroupTopic()
 	t.Topic, t.TopicID = asked.Topic, asked.TopicID
 	answer.Topics = append(answer.Topics, t)

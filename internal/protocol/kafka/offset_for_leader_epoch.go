@@ -31,7 +31,8 @@ func offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
 			if code == errNone {
 				code = c.checkEpoch(part, p.CurrentLeaderEpoch)
 			}
-			if answer.ErrorCode = code; code == errNone {
+			answer.ErrorCode = code
+			if code == errNone {
 				epoch, end := part.LastReplica().EpochEnd(record.Epoch(p.LeaderEpoch))
 				answer.LeaderEpoch, answer.EndOffset = int32(epoch), int64(end)
 			}

@@ -66,7 +66,8 @@ func TestPipelineIsAnsweredHere(t *testing.T) {
 			t.Errorf("%s: one of two is the only one", name)
 		}
 		c.prepare(p, head)
-		if p.readyHere(next); here {
+		p.readyHere(next)
+		if here {
 			t.Errorf("%s: answered out of turn", name)
 		}
 		p.readyHere(head)

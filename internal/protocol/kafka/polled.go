@@ -45,7 +45,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		return c.nc.Read(b)
 	}
 	n := copy(b, c.left)
-	if c.left = c.left[n:]; len(c.left) == 0 {
+	c.left = c.left[n:]
+	if len(c.left) == 0 {
 		c.left = nil
 	}
 	return n, nil

@@ -152,7 +152,8 @@ func (p *produceCall) topicHash(w *wire.ProduceWalk) uint64 {
 func (p *produceCall) topic(w *wire.ProduceWalk) (t *shard.Topic, refusal int16) {
 	var name string
 	if p.header.Version >= 13 {
-		if t = p.server.opts.Broker.Metadata.TopicByID(w.ID); t == nil {
+		t = p.server.opts.Broker.Metadata.TopicByID(w.ID)
+		if t == nil {
 			return nil, errUnknownTopicID
 		}
 		name = t.Name
@@ -169,7 +170,8 @@ func (p *produceCall) topic(w *wire.ProduceWalk) (t *shard.Topic, refusal int16)
 	case t != nil:
 		return t, errNone
 	}
-	if t = p.server.opts.Broker.Metadata.Topic(name); t == nil {
+	t = p.server.opts.Broker.Metadata.Topic(name)
+	if t == nil {
 		return nil, errUnknownTopicOrPartition
 	}
 	return t, errNone
@@ -399,7 +401,8 @@ func (part *producePart) badRecords(batch []byte) (bad []wire.BadRecord) {
 		if r.Key == nil {
 			bad = append(bad, wire.BadRecord{Index: index, Message: "a record of a compacted topic needs a key"})
 		}
-		if index++; len(bad) == maxBadRecords {
+		index++
+		if len(bad) == maxBadRecords {
 			return record.SkipRest
 		}
 		return nil

@@ -69,7 +69,8 @@ func (t *sequences) follow(topic uint64, partition int32, h *record.Header, now 
 	switch {
 	case s == nil || s.failed() != errNone && s.rewoundBy(h):
 		// Batches that are still in flight keep the old sequence, and so its failure.
-		if s = new(sequence); t.byKey == nil {
+		s = new(sequence)
+		if t.byKey == nil {
 			t.byKey = map[sequenceKey]*sequence{}
 		}
 		t.byKey[key] = s
@@ -152,7 +153,8 @@ func (s *sequence) landed(p record.PartitionID, stored bool, pipe *pipeline) {
 	if stored && s.storedIn.Load() != uint64(p) {
 		s.storedIn.Store(uint64(p))
 	}
-	if s.inFlight.Add(-1); s.awaited.Load() {
+	s.inFlight.Add(-1)
+	if s.awaited.Load() {
 		signal(pipe.room)
 	}
 }

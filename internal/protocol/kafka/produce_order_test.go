@@ -314,7 +314,8 @@ func TestTheTableOfSequencesIsBounded(t *testing.T) {
 	fill := func(code int16) (err error) {
 		for p := int32(0); p < 4*maxSequences && err == nil; p++ {
 			table.follow(3, p, &record.Header{}, 0).fail(code)
-			if err = table.sweep(0); len(table.byKey) > 2*maxSequences+minSequences {
+			err = table.sweep(0)
+			if len(table.byKey) > 2*maxSequences+minSequences {
 				t.Fatalf("the table has %d entries", len(table.byKey))
 			}
 		}

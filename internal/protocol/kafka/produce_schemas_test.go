@@ -112,7 +112,8 @@ func BenchmarkProduceWithValidation(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				r.client.write(frame)
-				if inFlight++; inFlight == 5 {
+				inFlight++
+				if inFlight == 5 {
 					r.skip(buf)
 					inFlight--
 				}

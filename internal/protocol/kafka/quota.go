@@ -77,17 +77,20 @@ func quotaFor(s *access.Snapshot, limit, user, client string) (rate float64, key
 	if user != "" { // user quotas apply only to authenticated clients
 		for _, u := range users {
 			for _, c := range clients {
-				if rate, key, ok = try(meterKey{limit, user, client}, named(access.QuotaClient, c), named(access.QuotaUser, u)); ok {
+				rate, key, ok = try(meterKey{limit, user, client}, named(access.QuotaClient, c), named(access.QuotaUser, u))
+				if ok {
 					return rate, key, ok
 				}
 			}
-			if rate, key, ok = try(meterKey{limit, user, ""}, named(access.QuotaUser, u)); ok {
+			rate, key, ok = try(meterKey{limit, user, ""}, named(access.QuotaUser, u))
+			if ok {
 				return rate, key, ok
 			}
 		}
 	}
 	for _, c := range clients {
-		if rate, key, ok = try(meterKey{limit, "", client}, named(access.QuotaClient, c)); ok {
+		rate, key, ok = try(meterKey{limit, "", client}, named(access.QuotaClient, c))
+		if ok {
 			return rate, key, ok
 		}
 	}

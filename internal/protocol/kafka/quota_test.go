@@ -44,7 +44,8 @@ func (r *rig) alterQuota(kind, name, limit string, value float64) int16 {
 	req, e := kmsg.NewPtrAlterClientQuotasRequest(), kmsg.NewAlterClientQuotasRequestEntry()
 	req.Version = 1
 	x := kmsg.NewAlterClientQuotasRequestEntryEntity()
-	if x.Type = kind; name != "" {
+	x.Type = kind
+	if name != "" {
 		x.Name = &name
 	}
 	op := kmsg.NewAlterClientQuotasRequestEntryOp()
@@ -67,7 +68,8 @@ func TestClientQuotas(t *testing.T) {
 		for _, e := range resp.Entries {
 			line := ""
 			for _, x := range e.Entity {
-				if line += x.Type + "="; x.Name != nil {
+				line += x.Type + "="
+				if x.Name != nil {
 					line += *x.Name
 				}
 			}
@@ -81,12 +83,18 @@ func TestClientQuotas(t *testing.T) {
 	if got := list(false); len(got) != 0 {
 		t.Errorf("at first there are %q", got)
 	}
-	codes := []int16{r.alterQuota("user", "ann", access.ProduceRate, 1000), r.alterQuota("client-id", "", access.FetchRate, 0.5), r.alterQuota("user", "ann", "speed", 1), r.alterQuota("host", "x", access.FetchRate, 1)}
+	codes := []int16{
+		r.alterQuota("user", "ann", access.ProduceRate, 1000),
+		r.alterQuota("client-id", "", access.FetchRate, 0.5),
+		r.alterQuota("user", "ann", "speed", 1),
+		r.alterQuota("host", "x", access.FetchRate, 1),
+	}
 	if !slices.Equal(codes, []int16{0, 0, errInvalidRequest, errInvalidRequest}) {
 		t.Errorf("codes %v", codes)
 	}
 	any := kmsg.DescribeClientQuotasRequestComponent{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}
-	if all, users := list(false), list(true, any); !slices.Equal(all, []string{"client-id= consumer_byte_rate:0.5", "user=ann producer_byte_rate:1000"}) || !slices.Equal(users, all[1:]) {
+	all, users := list(false), list(true, any)
+	if !slices.Equal(all, []string{"client-id= consumer_byte_rate:0.5", "user=ann producer_byte_rate:1000"}) || !slices.Equal(users, all[1:]) {
 		t.Errorf("there are %q, of users %q", all, users)
 	}
 	any.EntityType = "host"

@@ -42,7 +42,15 @@ func TestShareFetchSendsNothingAfterARevocation(t *testing.T) {
 		rights.mu.Lock()
 		rights.deny = true
 		rights.mu.Unlock()
-		denial := access.Rule{Principal: access.Any, Type: access.Topic, Matching: access.Literal, Name: "t", Operation: access.OpRead, Deny: true, Host: access.Any}
+		denial := access.Rule{
+			Principal: access.Any,
+			Type:      access.Topic,
+			Matching:  access.Literal,
+			Name:      "t",
+			Operation: access.OpRead,
+			Deny:      true,
+			Host:      access.Any,
+		}
 		if err := broker.Await(func(done func(error)) { r.broker.Metadata.PutRules(nil, []access.Rule{denial}, done) }); err != nil {
 			t.Error(err)
 		}

@@ -36,7 +36,8 @@ func (s *Server) beginScram(c *session, m access.Mechanism, hash scram.HashGener
 	d := &scramming{hash: hash}
 	server, err := hash.NewServer(func(name string) (scram.StoredCredentials, error) {
 		v := s.verifier(c, name, m)
-		if d.known = v != nil; !d.known {
+		d.known = v != nil
+		if !d.known {
 			v = s.decoy(name, m)
 		}
 		d.verifier = v

@@ -99,7 +99,8 @@ func alterScramCredentials(c *call, req *kmsg.AlterUserSCRAMCredentialsRequest) 
 	}
 	for _, u := range req.Upsertions {
 		x := &credentialChange{user: u.Name, mechanism: access.Mechanism(u.Mechanism), put: &access.Verifier{}}
-		if x.check(); x.err == nil {
+		x.check()
+		if x.err == nil {
 			*x.put = access.SaltedVerifier(x.mechanism, u.SaltedPassword, append([]byte(nil), u.Salt...), int(u.Iterations))
 		}
 		changes = append(changes, x)
@@ -109,7 +110,8 @@ func alterScramCredentials(c *call, req *kmsg.AlterUserSCRAMCredentialsRequest) 
 		times[credentialChange{user: x.user, mechanism: x.mechanism}]++
 	}
 	for _, x := range changes {
-		if x.check(); !allowed {
+		x.check()
+		if !allowed {
 			x.code, x.err = errClusterAuthorizationFailed, access.ErrDenied
 		}
 		if x.err == nil && times[credentialChange{user: x.user, mechanism: x.mechanism}] > 1 {
@@ -154,7 +156,8 @@ func (c *call) changeCredentials(changes []*credentialChange, i int) {
 		if x.err == nil || r.ErrorCode != errNone {
 			continue
 		}
-		if r.ErrorCode, r.ErrorMessage = x.code, messageOf(x.err); x.code == errNone {
+		r.ErrorCode, r.ErrorMessage = x.code, messageOf(x.err)
+		if x.code == errNone {
 			r.ErrorCode = controllerCode(x.err)
 		}
 	}

@@ -101,7 +101,8 @@ func TestSettingsOfGroups(t *testing.T) {
 	r.configure(ofBroker, "", errNone, "group."+name+"=20000")
 	r.restart()
 	r.wantSetting(ofGroup, "g", name, "9000 GROUP_CONFIG")
-	if own, other := r.broker.Metadata.GroupConfig("g").Int(name), r.broker.Metadata.GroupConfig("h").Int(name); own != 9000 || other != 20000 {
+	own, other := r.broker.Metadata.GroupConfig("g").Int(name), r.broker.Metadata.GroupConfig("h").Int(name)
+	if own != 9000 || other != 20000 {
 		t.Errorf("in force are %d and %d", own, other)
 	}
 	listed := r.ask(&kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{int8(ofGroup)}}).(*kmsg.ListConfigResourcesResponse)

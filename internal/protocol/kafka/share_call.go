@@ -142,7 +142,8 @@ func (s *shareCall) resolve() {
 			p.refused = errUnknownTopicOrPartition
 		default:
 			s.req.Parts = append(s.req.Parts, sharegroups.Part{Partition: t.Partitions[p.number], Fetch: p.fetch})
-			if p.part = &s.req.Parts[len(s.req.Parts)-1]; p.ackErr == nil {
+			p.part = &s.req.Parts[len(s.req.Parts)-1]
+			if p.ackErr == nil {
 				p.part.Acks = p.acks
 			}
 		}
@@ -251,7 +252,8 @@ func (s *shareCall) free() {
 // abandon releases the resources of a call that will not be answered. If the call ended its
 // share session, it also releases the session's record locks.
 func (s *shareCall) abandon() {
-	if s.free(); s.epoch == finalEpoch {
+	s.free()
+	if s.epoch == finalEpoch {
 		s.locks.Close(func() {})
 	}
 }

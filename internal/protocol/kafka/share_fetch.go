@@ -63,7 +63,8 @@ func (s *shareCall) takeFetch(req *kmsg.ShareFetchRequest) (code int16) {
 		}
 	}
 	session, code := s.server.shareSessions.advance(s.who, s.epoch, add, forget)
-	if s.locks = session.locks; s.renews || req.MaxRecords <= 0 {
+	s.locks = session.locks
+	if s.renews || req.MaxRecords <= 0 {
 		return code
 	}
 	s.named = slices.Grow(s.named, len(session.parts))

@@ -21,7 +21,8 @@ func shareGroupDescribe(c *call, req *kmsg.ShareGroupDescribeRequest) {
 		return &answer.ErrorCode, &answer.AuthorizedOperations
 	}, func(i int, d *group.Description, err error) {
 		answer := &resp.Groups[i]
-		if answer.ErrorCode, answer.ErrorMessage = c.describeRefusal(d, group.Share, err); answer.ErrorCode == errNone {
+		answer.ErrorCode, answer.ErrorMessage = c.describeRefusal(d, group.Share, err)
+		if answer.ErrorCode == errNone {
 			describeShareGroup(answer, d)
 		}
 	})

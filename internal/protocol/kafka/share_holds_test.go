@@ -13,7 +13,9 @@ func TestShareGroupChangesTakeTurns(t *testing.T) {
 	r := newShareRig(t)
 	r.batches("abc")
 	began, ended := make(chan func(error), 1), make(chan error, 1)
-	r.broker.Groups.WhileShareGroupEmpty(nil, "g", coordinator.CreateGroup, func(finished func(error)) { began <- finished }, func(err error) { ended <- err })
+	r.broker.Groups.WhileShareGroupEmpty(nil, "g", coordinator.CreateGroup, func(finished func(error)) {
+		began <- finished
+	}, func(err error) { ended <- err })
 	finish := <-began
 
 	second := dial(t, r.address)

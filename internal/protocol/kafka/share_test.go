@@ -85,7 +85,13 @@ func (r *shareRig) seek(offset int64) int16 {
 }
 
 func (r *shareRig) beat(member string, epoch int32) *kmsg.ShareGroupHeartbeatResponse {
-	req := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}
+	req := &kmsg.ShareGroupHeartbeatRequest{
+		Version:              1,
+		GroupID:              "g",
+		MemberID:             member,
+		MemberEpoch:          epoch,
+		SubscribedTopicNames: []string{"t"},
+	}
 	return r.ask(req).(*kmsg.ShareGroupHeartbeatResponse)
 }
 
@@ -153,7 +159,11 @@ func (s *sharer) ack(first, last int64, types ...int8) int16 {
 		Version: 2, GroupID: s.req.GroupID, MemberID: s.req.MemberID, ShareSessionEpoch: s.req.ShareSessionEpoch,
 		IsRenewAck: len(types) > 0 && types[0] == renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.req.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
-			AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: first, LastOffset: last, AcknowledgeTypes: types}},
+			AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{
+				FirstOffset:      first,
+				LastOffset:       last,
+				AcknowledgeTypes: types,
+			}},
 		}}}},
 	}).(*kmsg.ShareAcknowledgeResponse)
 	if resp.ErrorCode != errNone {
@@ -270,7 +280,8 @@ func TestShareLockExpires(t *testing.T) {
 }
 
 func TestShareDeadLettersAndRedrive(t *testing.T) {
-	r := newShareRig(t, "share.delivery.count.limit=3", "errors.deadletterqueue.topic.name=closed", "errors.deadletterqueue.copy.record.enable=true")
+	r := newShareRig(t, "share.delivery.count.limit=3",
+		"errors.deadletterqueue.topic.name=closed", "errors.deadletterqueue.copy.record.enable=true")
 	r.topic("closed", 1)
 	r.topic("dlq.t", 1, metadata.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"})
 	r.batches("abc")
@@ -325,7 +336,8 @@ func TestSharePolicies(t *testing.T) {
 		d := route.AppendText(route.AppendText(nil, "dead-letter-exchange", ""), "dead-letter-routing-key", "failed")
 		d = route.AppendInteger(route.AppendInteger(d, "retry-attempts", 2), "retry-first-ms", delay)
 		r.must(func(done func(error)) {
-			r.broker.Metadata.PutPolicy(nil, &metadata.Policy{Name: "p", Pattern: "^t$", ApplyTo: "queues", Definition: d}, func(_ bool, err error) { done(err) })
+			r.broker.Metadata.PutPolicy(nil, &metadata.Policy{Name: "p", Pattern: "^t$", ApplyTo: "queues", Definition: d},
+				func(_ bool, err error) { done(err) })
 		})
 	}
 	policy(3_600_000)

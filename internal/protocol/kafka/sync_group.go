@@ -33,7 +33,8 @@ func syncGroup(c *call, req *kmsg.SyncGroupRequest) {
 		s.Assignments[i] = group.Assignment{Member: a.MemberID, Data: a.MemberAssignment}
 	}
 	c.member = c.server.opts.Broker.Groups.SyncGroup(s, func(r group.SyncReply) {
-		if resp.ErrorCode = coordinatorCode(r.Err); r.Err == nil {
+		resp.ErrorCode = coordinatorCode(r.Err)
+		if r.Err == nil {
 			resp.ProtocolType, resp.Protocol = &r.ProtocolType, &r.Protocol
 			resp.MemberAssignment = r.Assignment
 		}

@@ -92,7 +92,11 @@ func TestMetadataByID(t *testing.T) {
 	}
 	// The Java client sends an empty name with each id.
 	other := r.topic("u", 1)
-	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: id, Topic: new("")}, {TopicID: other, Topic: new("")}, {TopicID: [16]byte{9}, Topic: new("")}}
+	req.Topics = []kmsg.MetadataRequestTopic{
+		{TopicID: id, Topic: new("")},
+		{TopicID: other, Topic: new("")},
+		{TopicID: [16]byte{9}, Topic: new("")},
+	}
 	got := r.ask(req).(*kmsg.MetadataResponse).Topics
 	if len(got) != 3 || got[0].TopicID != id || *got[0].Topic != "t" || *got[1].Topic != "u" || got[2].ErrorCode != errUnknownTopicID {
 		t.Fatalf("by ids with empty names: %+v", got)
@@ -140,7 +144,8 @@ func TestDeletedTopicsStayAway(t *testing.T) {
 			r.drop("t")
 			continue
 		}
-		if ok = true; got.ErrorCode != errUnknownTopicOrPartition {
+		ok = true
+		if got.ErrorCode != errUnknownTopicOrPartition {
 			t.Errorf("after it was deleted: %+v", got)
 		}
 		if r.broker.Metadata.Topic("t") != nil {
@@ -265,7 +270,8 @@ func TestCreateTopicsRefuses(t *testing.T) {
 		t.Errorf("assigned: %+v", made)
 	}
 	twice := r.ask(createRequest(7, wish("x", 1, 1), wish("y", 1, 1), wish("x", 1, 1))).(*kmsg.CreateTopicsResponse).Topics
-	if twice[0].ErrorCode != errInvalidRequest || twice[1].ErrorCode != errNone || twice[2].ErrorCode != errInvalidRequest || r.broker.Metadata.Topic("x") != nil {
+	if twice[0].ErrorCode != errInvalidRequest || twice[1].ErrorCode != errNone ||
+		twice[2].ErrorCode != errInvalidRequest || r.broker.Metadata.Topic("x") != nil {
 		t.Errorf("named twice: %+v", twice)
 	}
 }
@@ -334,7 +340,9 @@ func TestDeleteTopicsAtEveryVersion(t *testing.T) {
 		if got[0].ErrorCode != errNone || *got[0].Topic != "t" || got[1].ErrorCode != errUnknownTopicOrPartition {
 			t.Errorf("v%d: %+v", v, got)
 		}
-		if v == 6 && (got[0].TopicID != id || got[2].ErrorCode != errInvalidRequest || got[3].ErrorCode != errInvalidRequest || got[4].ErrorCode != errUnknownTopicID) {
+		if v == 6 &&
+			(got[0].TopicID != id || got[2].ErrorCode != errInvalidRequest ||
+				got[3].ErrorCode != errInvalidRequest || got[4].ErrorCode != errUnknownTopicID) {
 			t.Errorf("v%d: %+v", v, got)
 		}
 		if r.broker.Metadata.Topic("t") != nil {
@@ -349,7 +357,9 @@ func TestDeleteTopicsAtEveryVersion(t *testing.T) {
 }
 
 // listOffset asks for an offset of partition 0.
-func (r *rig) listOffset(version int16, topic string, at int64, edit ...func(*kmsg.ListOffsetsRequest)) kmsg.ListOffsetsResponseTopicPartition {
+func (r *rig) listOffset(
+	version int16, topic string, at int64, edit ...func(*kmsg.ListOffsetsRequest),
+) kmsg.ListOffsetsResponseTopicPartition {
 	r.t.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = version, -1

@@ -7,5 +7,6 @@ import (
 )
 
 func TestDeletionsWithTheTrash(t *testing.T) {
-	brokertest.WithTrash(t, TestDeletedTopicEndsTheWait, TestRecreatedTopicStartsFresh, TestDeletedTopicsStayAway, TestDeleteTopicsAtEveryVersion)
+	brokertest.WithTrash(t, TestDeletedTopicEndsTheWait, TestRecreatedTopicStartsFresh,
+		TestDeletedTopicsStayAway, TestDeleteTopicsAtEveryVersion)
 }

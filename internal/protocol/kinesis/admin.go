@@ -20,7 +20,9 @@ type Admin struct{ r *request }
 // NewAdmin returns an Admin for a topic. DefinitionOf must return a definition for that topic.
 func NewAdmin(ctx context.Context, b *broker.Broker, t *shard.Topic) Admin {
 	s := &service{Options: Options{Broker: b, Clock: clock.System()}}
-	return Admin{&request{Call: &aws.Call{Context: ctx, Client: shard.ClientOf(ctx)}, service: s, byOperator: true, tenant: t.Tenant, stream: streamOf(t)}}
+	return Admin{
+		&request{Call: &aws.Call{Context: ctx, Client: shard.ClientOf(ctx)}, service: s, byOperator: true, tenant: t.Tenant, stream: streamOf(t)},
+	}
 }
 
 // Shard is a shard of a stream, with ids and hash keys in the form that ListShards returns.

@@ -123,7 +123,8 @@ func (p *put) begin(s *topic.KinesisShard) *batch {
 // send appends the batches, and waits for their answers.
 func (r *request) send(p *put) {
 	for _, b := range p.batches[:p.used] {
-		if b.Batch, b.Err = b.builder.Batch(); b.Err == nil {
+		b.Batch, b.Err = b.builder.Batch()
+		if b.Err == nil {
 			p.pending.Add(1)
 			b.Client = r.Call
 			r.stream.AppendTo(b.shard, &b.Append)

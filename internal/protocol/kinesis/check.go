@@ -34,7 +34,8 @@ func (v *violations) add(at, value, constraint string) {
 		at = fmt.Sprintf("records.%d.member.%s", v.record, at)
 	}
 	if len(v.all) < maxViolations {
-		v.all = append(v.all, fmt.Sprintf("%s at '%s' failed to satisfy constraint: Member must %s", strings.TrimSpace("Value "+value), at, constraint))
+		v.all = append(v.all, fmt.Sprintf("%s at '%s' failed to satisfy constraint: Member must %s",
+			strings.TrimSpace("Value "+value), at, constraint))
 	}
 }
 
@@ -112,7 +113,8 @@ func (v *violations) decimal(at string, s aws.Text, digits int) {
 
 // oneOf checks a required member of an enumeration.
 func (v *violations) oneOf(at string, s aws.Text, values ...string) {
-	if v.required(at, s != nil); s != nil && !slices.Contains(values, string(s)) {
+	v.required(at, s != nil)
+	if s != nil && !slices.Contains(values, string(s)) {
 		v.add(at, quoted(s), "satisfy enum value set: ["+strings.Join(values, ", ")+"]")
 	}
 }

@@ -16,7 +16,12 @@ type consumerSummary struct {
 }
 
 func (r *request) consumerSummary(c *consumer) consumerSummary {
-	return consumerSummary{c.Name, fmt.Sprintf("%s/consumer/%s:%d", r.arnOf(r.stream), c.Name, c.Created), active, aws.Timestamp(c.Created * 1000)}
+	return consumerSummary{
+		c.Name,
+		fmt.Sprintf("%s/consumer/%s:%d", r.arnOf(r.stream), c.Name, c.Created),
+		active,
+		aws.Timestamp(c.Created * 1000),
+	}
 }
 
 type registerConsumerInput struct {

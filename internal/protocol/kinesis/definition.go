@@ -53,7 +53,14 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	s := streamOf(t)
 	n := &s.attributes
 	d = &Definition{
-		Name: t.Name, Tenant: t.Tenant, Mode: provisioned, RecordKiB: n.RecordKiB, WarmMiBps: n.WarmMiBps, KeyID: n.KeyID, Metrics: n.Metrics, labels: n.labels,
+		Name:      t.Name,
+		Tenant:    t.Tenant,
+		Mode:      provisioned,
+		RecordKiB: n.RecordKiB,
+		WarmMiBps: n.WarmMiBps,
+		KeyID:     n.KeyID,
+		Metrics:   n.Metrics,
+		labels:    n.labels,
 	}
 	d.ClosedShards = len(t.Partitions) - len(t.Lineage().Open)
 	if n.OnDemand {
@@ -66,7 +73,8 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 		d.Consumers = append(d.Consumers, consumerDefinition{c.Name, c.labels})
 	}
 	hours := s.retentionHours()
-	if whole = hours >= minRetentionHours && slices.Equal(t.Config, streamConfig(hours)); whole {
+	whole = hours >= minRetentionHours && slices.Equal(t.Config, streamConfig(hours))
+	if whole {
 		d.Shards, d.RetentionHours = int64(len(t.Lineage().Open)), hours
 	}
 	return d, whole
@@ -141,7 +149,8 @@ func (d *Definition) Create(client shard.Client, b *broker.Broker) error {
 		return err
 	}
 	err = createTopic(client, b, *t)
-	if existing := b.Metadata.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && existing != nil { // another node imports the same file
+	// Another node imports the same file.
+	if existing := b.Metadata.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && existing != nil {
 		_, err = d.NewTopic(existing)
 	}
 	return err

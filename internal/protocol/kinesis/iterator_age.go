@@ -53,7 +53,8 @@ func (a *IteratorAges) advanceLocked() {
 	if window == a.window {
 		return
 	}
-	if a.previous = nil; window == a.window+1 {
+	a.previous = nil
+	if window == a.window+1 {
 		a.previous = a.current
 	}
 	a.window, a.current = window, map[StreamName]time.Duration{}

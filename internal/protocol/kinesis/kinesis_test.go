@@ -193,7 +193,8 @@ func TestSmallBatches(t *testing.T) {
 // them requires.
 func TestPermissions(t *testing.T) {
 	c := newClient(t, 1)
-	members := c.iterator(0, `"LATEST"`) + "," + records(1, 1) + `,"ResourceARN":"` + streamARN + `","Data":"","Tags":{"a":"b"},"TagKeys":["a"],
+	members := c.iterator(0, `"LATEST"`) + "," + records(1, 1) +
+		`,"ResourceARN":"` + streamARN + `","Data":"","Tags":{"a":"b"},"TagKeys":["a"],
 		"RetentionPeriodHours":24,"ConsumerName":"r","ShardLevelMetrics":["ALL"],"ShardId":"0","ShardIteratorType":"LATEST",
 		"ShardToMerge":"0","AdjacentShardToMerge":"1","ShardToSplit":"0","NewStartingHashKey":"5","EncryptionType":"KMS","KeyId":"k",
 		"StartingPosition":{"Type":"LATEST"},"MinimumThroughputBillingCommitment":{"Status":"ENABLED"},"MaxRecordSizeInKiB":1024,

@@ -79,13 +79,15 @@ func (r *request) skipTo(c *cursor, start record.Offset) error {
 // countMissed counts a shard's deleted records among the offsets [from, to).
 func (r *request) countMissed(s *topic.KinesisShard, from, to record.Offset) error {
 	first, err := r.stream.FirstOffset(s)
-	if from = max(from, first); err != nil || from >= to {
+	from = max(from, first)
+	if err != nil || from >= to {
 		return err
 	}
 	end, err := broker.AwaitValue(func(done func(record.Offset, error)) {
 		r.Broker.Groups.RemovedEnd(r.stream.Partitions[s.Partition], to, done)
 	})
-	if to = min(to, end); err != nil || from >= to {
+	to = min(to, end)
+	if err != nil || from >= to {
 		return err
 	}
 	_, err = r.changeItem(missedTable, s, func(old *item.Item) *item.Put {
@@ -187,7 +189,8 @@ func (r *request) changeItem(table string, s *topic.KinesisShard, edit func(old 
 		if put == nil {
 			return false, nil
 		}
-		if put.Key = key; old != nil {
+		put.Key = key
+		if old != nil {
 			put.Was = old.Version
 		}
 		_, err = broker.AwaitValueContext(ctx, func(done func(*item.Item, error)) { r.Broker.Items.ForceItem(shard.NoClient, put, false, done) })

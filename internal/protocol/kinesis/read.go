@@ -108,13 +108,15 @@ func (p *page) readStep(res *shard.Result, log *shard.Log, to record.Offset) (re
 	p.waited, p.lacks = max(p.waited, p.lacks), 0
 	size := min(readStep, (p.maxCount-p.count+1)<<10)
 	room, err := p.w.ReserveRead(max(p.waited, recordRoom), size, p.count == 0)
-	if p.full = room == 0; p.full {
+	p.full = room == 0
+	if p.full {
 		return p.next, err
 	}
 	defer res.Release()
 	res.MaxBatch = room
 	next, err := log.Entries(res, p.next, to, min(size, room), p.add)
-	if p.lacks = max(p.lacks, res.Oversize); p.lacks == 0 {
+	p.lacks = max(p.lacks, res.Oversize)
+	if p.lacks == 0 {
 		p.waited = 0
 	}
 	return next, err

@@ -158,7 +158,8 @@ func (r *request) updateShardCount(in *shardCountInput) (*shardCountOutput, erro
 	out := &shardCountOutput{streamNames: r.namesOf(r.stream), Target: *in.Target}
 	return out, r.reshard(func() ([]topic.Step, error) {
 		l := r.stream.Lineage()
-		switch out.Current = int64(len(l.Open)); {
+		out.Current = int64(len(l.Open))
+		switch {
 		case out.Target > maxOpenShards:
 			return nil, errTooManyShards
 		case r.stream.throttle != nil && (out.Target > 2*out.Current || 2*out.Target < out.Current):

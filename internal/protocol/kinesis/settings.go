@@ -108,7 +108,8 @@ func (in *updateModeInput) check(v *violations) {
 
 func (r *request) updateMode(in *updateModeInput) (*nothing, error) {
 	return &nothing{}, r.change(func(n *attributes) error {
-		if n.OnDemand = in.Mode.onDemand(); n.Auto && !n.OnDemand {
+		n.OnDemand = in.Mode.onDemand()
+		if n.Auto && !n.OnDemand {
 			return errAutoProvisioned
 		}
 		if in.WarmMiBps != nil || !n.OnDemand {
@@ -134,7 +135,8 @@ func (in *distributionInput) check(v *violations) {
 
 func (r *request) updateDistribution(in *distributionInput) (*nothing, error) {
 	return &nothing{}, r.change(func(n *attributes) error {
-		if n.Auto = string(in.Distribution) == autoDistribution; n.Auto && !n.OnDemand {
+		n.Auto = string(in.Distribution) == autoDistribution
+		if n.Auto && !n.OnDemand {
 			return errAutoProvisioned
 		}
 		return nil

@@ -153,7 +153,8 @@ func (r *request) pageStart(in *listShardsInput) (token, error) {
 	if f == nil {
 		return t, nil
 	}
-	switch t.word = string(f.Type); t.word {
+	t.word = string(f.Type)
+	switch t.word {
 	case afterShardID:
 		if f.ShardID == nil {
 			return t, errArgument.Say("A ShardFilter of type %s needs a ShardId.", t.word)

@@ -55,7 +55,11 @@ func (c *client) notify(raw string, m sqsmessage.Message) string {
 	c.t.Helper()
 	meta := c.broker.Metadata
 	_, err := broker.AwaitValue(func(done func(bool, error)) { c.broker.SNS.CreateTopic(nil, &sns.TopicSpec{Name: "t"}, done) })
-	b := &metadata.Binding{Source: "t", Destination: "s", Arguments: route.Table(nil).WithSNSAttributes(map[string]string{route.RawMessageDelivery: raw})}
+	b := &metadata.Binding{
+		Source:      "t",
+		Destination: "s",
+		Arguments:   route.Table(nil).WithSNSAttributes(map[string]string{route.RawMessageDelivery: raw}),
+	}
 	if err := cmp.Or(err, broker.Await(func(done func(error)) { meta.Bind(nil, b, 0, done) })); err != nil {
 		c.t.Fatal(err)
 	}

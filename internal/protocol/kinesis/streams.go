@@ -87,7 +87,13 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := metadata.NewTopic{Tenant: r.tenant, Name: string(in.StreamName), Partitions: int32(shards), Replication: -1, Config: streamConfig(minRetentionHours)}
+	t := metadata.NewTopic{
+		Tenant:      r.tenant,
+		Name:        string(in.StreamName),
+		Partitions:  int32(shards),
+		Replication: -1,
+		Config:      streamConfig(minRetentionHours),
+	}
 	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
 		return nil, err
 	}

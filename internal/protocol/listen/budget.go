@@ -39,7 +39,8 @@ func WriteAnswer(c *budget.Client, w io.Writer, p []byte) (written int, err erro
 		c.Answers.BeginTransfer()
 		n, err := w.Write(p[written:min(len(p), written+httpWriteStep)])
 		c.Answers.EndTransfer(n)
-		if written += n; err != nil || written == len(p) {
+		written += n
+		if err != nil || written == len(p) {
 			return written, err
 		}
 	}

@@ -123,7 +123,8 @@ func establish(nc net.Conn) (ready net.Conn, layer string, err error) {
 	if err := handshake(nc); err != nil {
 		return nil, "TLS", err
 	}
-	if ready = established(nc); isWeb {
+	ready = established(nc)
+	if isWeb {
 		if ready, err = web.opts.upgrade(ready); err != nil {
 			return nil, "WebSocket", err
 		}

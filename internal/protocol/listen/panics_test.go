@@ -16,7 +16,8 @@ func TestRecoverLogsAndCountsPanics(t *testing.T) {
 	}{{"planted", 1}, {http.ErrAbortHandler, 0}} {
 		var log bytes.Buffer
 		before := Panics()
-		s := httptest.NewServer(Recover(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(c.with) }), slog.New(slog.NewTextHandler(&log, nil))))
+		s := httptest.NewServer(Recover(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(c.with) }),
+			slog.New(slog.NewTextHandler(&log, nil))))
 		if answer, err := http.Get(s.URL + "/page?token=secret"); err == nil {
 			answer.Body.Close()
 			t.Errorf("%v: the answer is %s", c.with, answer.Status)

@@ -36,7 +36,8 @@ func watch(t *testing.T, p *Poller) *watched {
 		t.Skip("sockets are read in another way here")
 	}
 	w := &watched{peer: peer.(*net.TCPConn), own: own, behind: make(chan struct{}, 1)}
-	if w.Watch = p.Watch(s, w.takes); w.Watch == nil {
+	w.Watch = p.Watch(s, w.takes)
+	if w.Watch == nil {
 		t.Fatal("no watch")
 	}
 	t.Cleanup(w.Watch.Close)

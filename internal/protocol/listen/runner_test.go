@@ -92,14 +92,17 @@ func TestRunner(t *testing.T) {
 	if n := staysFor(&r); n != keepReads || !r.MayHelp(maxHelpedBytes) || r.MayHelp(maxHelpedBytes+1) {
 		t.Errorf("having helped it goes on for %d reads", n)
 	}
-	if broker.busy = true; r.KeepsSocket() {
+	broker.busy = true
+	if r.KeepsSocket() {
 		t.Error("it stays without a reason")
 	}
-	if r.Help(); r.KeepsSocket() {
+	r.Help()
+	if r.KeepsSocket() {
 		t.Error("the broker needed no help, and it goes on reading all the same")
 	}
 	r.Read(101)
-	if r.Idle(); !r.MayLend() {
+	r.Idle()
+	if !r.MayLend() {
 		t.Error("a connection that rests is not lent")
 	}
 	_ = w.own.Close()

@@ -8,7 +8,11 @@ import (
 )
 
 func TestMapping(t *testing.T) {
-	raw, err := asn1.Marshal(pkix.Name{Country: []string{"DE"}, Organization: []string{"Acme, Inc."}, CommonName: "Billing/eu"}.ToRDNSequence())
+	raw, err := asn1.Marshal(pkix.Name{
+		Country:      []string{"DE"},
+		Organization: []string{"Acme, Inc."},
+		CommonName:   "Billing/eu",
+	}.ToRDNSequence())
 	if err != nil {
 		t.Fatal(err)
 	}

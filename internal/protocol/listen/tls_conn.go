@@ -113,7 +113,8 @@ func established(nc net.Conn) net.Conn {
 	if !ok || !isTCP {
 		return nc
 	}
-	if below.socket = newPlainSocket(tcp); below.socket == nil {
+	below.socket = newPlainSocket(tcp)
+	if below.socket == nil {
 		return nc
 	}
 	return &secureConn{Conn: t, below: below}
@@ -167,12 +168,14 @@ func (c *secureConn) write(b []byte) (int, error) {
 func (c *secureConn) send(write func([]byte) (int, error)) error {
 	for {
 		if c.sending == nil {
-			if c.sending, c.sent = c.below.takeRecords(), 0; c.sending == nil {
+			c.sending, c.sent = c.below.takeRecords(), 0
+			if c.sending == nil {
 				return nil
 			}
 		}
 		n, err := write((*c.sending)[c.sent:])
-		if c.sent += n; err != nil || c.sent < len(*c.sending) {
+		c.sent += n
+		if err != nil || c.sent < len(*c.sending) {
 			return err
 		}
 		*c.sending = (*c.sending)[:0]

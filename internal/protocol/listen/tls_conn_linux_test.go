@@ -43,7 +43,8 @@ func securePair(t *testing.T) (server net.Conn, client *tls.Conn, raw *cutting) 
 	client = tls.Client(raw, a.client())
 	shaken := make(chan error, 1)
 	go func() { shaken <- client.HandshakeContext(t.Context()) }()
-	if server, err = Secure(l, a.config(t, false)).Accept(); err == nil {
+	server, err = Secure(l, a.config(t, false)).Accept()
+	if err == nil {
 		err = errors.Join(handshake(server), <-shaken)
 	}
 	if err != nil {
@@ -158,7 +159,8 @@ func TestABlockedWriteDoesNotBlockReading(t *testing.T) {
 	}
 	send(t, raw.Conn, "\x17\x03\x03\x00\x20"+string(make([]byte, 32)))
 	lentOnce(t, r, nil)
-	if _ = server.SetWriteDeadline(time.Unix(1, 0)); <-failed == nil {
+	_ = server.SetWriteDeadline(time.Unix(1, 0))
+	if <-failed == nil {
 		t.Error("the write has succeeded")
 	}
 }

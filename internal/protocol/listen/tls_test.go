@@ -229,7 +229,8 @@ func TestFilesSavedOnWindows(t *testing.T) {
 		for _, b := range bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")) {
 			saved = append(saved, b, 0)
 		}
-		if f, err = fs.Create(name, vfs.WriteCategoryUnspecified); err == nil {
+		f, err = fs.Create(name, vfs.WriteCategoryUnspecified)
+		if err == nil {
 			_, err = f.Write(saved)
 		}
 		if err != nil {

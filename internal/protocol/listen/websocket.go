@@ -78,10 +78,12 @@ func (w *WebSocket) upgrade(nc net.Conn) (*WebSocketConn, error) {
 	case !slices.Contains(w.Paths, r.URL.Path):
 		err = answer.refuse(http.StatusNotFound, "this port serves only WebSocket, at the path %s", strings.Join(w.Paths, " or "))
 	case !w.servesSubprotocol(r):
-		err = answer.refuse(http.StatusBadRequest, "this port serves only the WebSocket subprotocols %s; connect to the port of the client's protocol", strings.Join(w.Subprotocols, ", "))
+		err = answer.refuse(http.StatusBadRequest, "this port serves only the WebSocket subprotocols %s; connect to the port of the client's protocol",
+			strings.Join(w.Subprotocols, ", "))
 	default:
 		c.identify(r, w.LocalHosts)
-		c.ws, err = websocket.Accept(answer, r, &websocket.AcceptOptions{Subprotocols: w.Subprotocols, InsecureSkipVerify: true}) // identify has judged the origin
+		// Identify has judged the origin.
+		c.ws, err = websocket.Accept(answer, r, &websocket.AcceptOptions{Subprotocols: w.Subprotocols, InsecureSkipVerify: true})
 	}
 	if err := errors.Join(err, answer.send(), nc.SetDeadline(time.Time{})); err != nil {
 		return nil, err
@@ -92,7 +94,8 @@ func (w *WebSocket) upgrade(nc net.Conn) (*WebSocketConn, error) {
 
 func (w *WebSocket) servesSubprotocol(r *http.Request) bool {
 	asked := strings.Fields(strings.ReplaceAll(strings.Join(r.Header.Values("Sec-WebSocket-Protocol"), " "), ",", " "))
-	return len(asked) == 0 || slices.ContainsFunc(asked, func(name string) bool { return slices.Contains(w.Subprotocols, strings.ToLower(name)) })
+	return len(asked) == 0 ||
+		slices.ContainsFunc(asked, func(name string) bool { return slices.Contains(w.Subprotocols, strings.ToLower(name)) })
 }
 
 // identify decides what the client may claim without a password. Browsers let any page open a WebSocket
@@ -103,7 +106,8 @@ func (c *WebSocketConn) identify(r *http.Request, localHosts []string) {
 	origin := r.Header.Get("Origin")
 	_, secure := TLSState(c.Conn)
 	// Some libraries send the server's own address as their origin.
-	if u, err := url.Parse(origin); origin == "" || err == nil && u.Host != "" && strings.EqualFold(u.Host, r.Host) && (!secure || u.Scheme != "http") {
+	u, err := url.Parse(origin)
+	if origin == "" || err == nil && u.Host != "" && strings.EqualFold(u.Host, r.Host) && (!secure || u.Scheme != "http") {
 		return
 	}
 	c.otherOrigin, c.caller.Loopback = true, false

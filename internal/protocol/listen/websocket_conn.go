@@ -75,7 +75,8 @@ func (c *WebSocketConn) Read(b []byte) (int, error) {
 	c.below.decoded = b[:0:len(b)]
 	err, running := c.resume()
 	n := len(c.below.decoded)
-	if c.below.decoded = nil; !running {
+	c.below.decoded = nil
+	if !running {
 		err = net.ErrClosed
 	}
 	return n, err
@@ -135,11 +136,13 @@ func (c *belowWebSocket) Read(b []byte) (n int, err error) {
 		if !c.handOver() {
 			return 0, net.ErrClosed
 		}
-		if n, err = c.Conn.Read(b); n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && !c.suspend(err) {
+		n, err = c.Conn.Read(b)
+		if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && !c.suspend(err) {
 			return 0, net.ErrClosed
 		}
 	}
-	if c.more = n == len(b); n > 0 {
+	c.more = n == len(b)
+	if n > 0 {
 		err = nil // the next read repeats it
 	}
 	return n, err
@@ -165,7 +168,8 @@ func (c *WebSocketConn) writeMessage(b []byte, limit int) (n int, err error) {
 	if c.unsent == 0 {
 		size, kind := limit, websocket.MessageBinary
 		if c.frameLength != nil {
-			if size = c.frameLength(b); utf8.Valid(b[:size]) {
+			size = c.frameLength(b)
+			if utf8.Valid(b[:size]) {
 				kind = websocket.MessageText
 			}
 		}
@@ -178,7 +182,8 @@ func (c *WebSocketConn) writeMessage(b []byte, limit int) (n int, err error) {
 		c.unsent = size
 	}
 	n, err = c.message.Write(b[:min(limit, c.unsent)])
-	if c.unsent -= n; c.unsent == 0 && err == nil {
+	c.unsent -= n
+	if c.unsent == 0 && err == nil {
 		err = c.message.Close()
 	}
 	return n, err

@@ -87,7 +87,11 @@ func TestWebSocketLocalClients(t *testing.T) {
 }
 
 func TestWebSocketRefusals(t *testing.T) {
-	for _, c := range [][2]string{{"/", "A: b"}, {"/ws", "Sec-WebSocket-Protocol: a, b"}, {"/ws", "Cookie: " + strings.Repeat("x", maxUpgradeRequest)}} {
+	for _, c := range [][2]string{
+		{"/", "A: b"},
+		{"/ws", "Sec-WebSocket-Protocol: a, b"},
+		{"/ws", "Cookie: " + strings.Repeat("x", maxUpgradeRequest)},
+	} {
 		address, _ := serveWebSocket(t)
 		if _, status := requestUpgrade(t, address, c[0], c[1]); status == http.StatusSwitchingProtocols {
 			t.Errorf("%.40q is accepted", c)
@@ -106,7 +110,8 @@ func TestWebSocketReadsResumeAfterDeadlines(t *testing.T) {
 		nc.Write([]byte{b})
 		c.SetReadDeadline(time.Now().Add(time.Millisecond))
 		part, err := io.ReadAll(c)
-		if got += string(part); !errors.Is(err, os.ErrDeadlineExceeded) {
+		got += string(part)
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatal(err)
 		}
 	}

@@ -18,7 +18,8 @@ func (c *connection) connect(p wire.Packet) error {
 	var m wire.Connect
 	err := m.Parse(p)
 	c.version = m.Version
-	if c.Speak(c); err != nil {
+	c.Speak(c)
+	if err != nil {
 		return err
 	}
 	answer, err := c.negotiate(&m)

@@ -58,7 +58,8 @@ func parseOrigin(b []byte) origin {
 	}
 	in := codec.NewReader(b)
 	o := origin{retain: in.Bool(), clientID: in.Bytes(maxClientID)}
-	if o.properties = b[len(b)-in.Len():]; in.Err() != nil || !o.properties.Forwardable() {
+	o.properties = b[len(b)-in.Len():]
+	if in.Err() != nil || !o.properties.Forwardable() {
 		return origin{}
 	}
 	return o
@@ -90,7 +91,8 @@ func (d *decoder) convert(m *wire.Publish, clientID string, topics mapping, cloc
 		d.table = d.table.AppendValue(string(h.Name), field.Value{Tag: field.TagString, Raw: h.Value})
 	}
 	clear(d.headers) // they would keep the read buffer alive
-	if d.headers, p.Headers = d.headers[:0], d.table; len(d.table) > 0 {
+	d.headers, p.Headers = d.headers[:0], d.table
+	if len(d.table) > 0 {
 		p.Flags |= field.HasHeaders
 	}
 	d.properties, d.origin = p.AppendTo(d.properties[:0]), appendOrigin(d.origin[:0], m, clientID)
@@ -138,7 +140,8 @@ func appendConverted(all wire.Properties, p *field.Properties, topics mapping) w
 	}
 	var text []byte
 	if v, _ := p.Headers.Get(headerResponseTopic); v.Tag == field.TagString {
-		if text = topics.appendTopic(text, v.Raw); isPortable(text) && wire.IsTopic(text) {
+		text = topics.appendTopic(text, v.Raw)
+		if isPortable(text) && wire.IsTopic(text) {
 			all = all.Append(wire.Property{ID: wire.ResponseTopic, Value: text})
 		}
 	}
@@ -146,7 +149,8 @@ func appendConverted(all wire.Properties, p *field.Properties, topics mapping) w
 		if v.Tag == field.TagTable || v.Tag == field.TagArray || isReservedHeader(name) {
 			continue
 		}
-		if text = message.AppendText(text[:0], v); isPortable(name) && isPortable(text) {
+		text = message.AppendText(text[:0], v)
+		if isPortable(name) && isPortable(text) {
 			all = all.Append(wire.Property{ID: wire.UserProperty, Name: name, Value: text})
 		}
 	}

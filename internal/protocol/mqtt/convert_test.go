@@ -30,7 +30,8 @@ func TestMapping(t *testing.T) {
 func TestPropertiesThroughAMQP(t *testing.T) {
 	m := msg("t", "", 1)
 	fixed := wire.Properties(nil).Append(wire.Property{ID: wire.ContentType, Value: []byte("text/plain")}).
-		Append(wire.Property{ID: wire.CorrelationData, Value: []byte{0xff}}).Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("re/v1.2")})
+		Append(wire.Property{ID: wire.CorrelationData, Value: []byte{0xff}}).
+		Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("re/v1.2")})
 	m.Properties = slices.Concat(userProperty("z", "1"), userProperty("a", "2"), userProperty("z", "3"), fixed)
 	stored := new(decoder).convert(&m, "d", mapping{}, nil)
 	var p field.Properties
@@ -51,7 +52,9 @@ func TestPropertiesThroughAMQP(t *testing.T) {
 
 // FuzzStoredHeaders checks that a subscriber gets valid properties, whatever a Kafka client has written.
 func FuzzStoredHeaders(f *testing.F) {
-	stored := new(decoder).convert(&wire.Publish{Properties: userProperty("a", "b").Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("t")})}, "d", mapping{}, nil)
+	stored := new(decoder).convert(&wire.Publish{
+		Properties: userProperty("a", "b").Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("t")}),
+	}, "d", mapping{}, nil)
 	f.Add(stored.MQTT, stored.Properties)
 	f.Fuzz(func(t *testing.T, header, properties []byte) {
 		var p field.Properties

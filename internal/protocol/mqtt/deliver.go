@@ -95,7 +95,8 @@ func (c *connection) packetOf(from *source, d *message.Delivery) (m wire.Publish
 		return m, false, nil
 	}
 	if c.version == wire.V5 {
-		if m.Properties = append(m.Properties, o.properties...); len(o.clientID) == 0 {
+		m.Properties = append(m.Properties, o.properties...)
+		if len(o.clientID) == 0 {
 			m.Properties = appendConverted(m.Properties, &p, c.server.topics)
 		}
 		if p.Flags&field.HasExpiration != 0 {

@@ -21,7 +21,8 @@ func reasonOf(err error) wire.Reason {
 		return wire.SessionTakenOver
 	case errors.Is(err, mqttstore.ErrDeleted):
 		return wire.Administrative
-	case errors.Is(err, broker.ErrRejected), errors.Is(err, broker.ErrPolicy), errors.Is(err, items.ErrFull), errors.Is(err, mqttstore.ErrRetainedTooLarge):
+	case errors.Is(err, broker.ErrRejected), errors.Is(err, broker.ErrPolicy),
+		errors.Is(err, items.ErrFull), errors.Is(err, mqttstore.ErrRetainedTooLarge):
 		return wire.QuotaExceeded
 	case errors.Is(err, broker.ErrInvalidRecord):
 		return wire.InvalidPayload

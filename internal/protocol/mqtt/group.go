@@ -23,7 +23,8 @@ func (c *connection) join(s *subscription) (err error) {
 	}
 	from, isNew := c.sources[name], c.sources[name] == nil
 	for tries := 1; from == nil; tries++ { // the last member may be deleting the queue
-		if err = c.declare(name, c.expiry+sharedGrace, false); err == nil {
+		err = c.declare(name, c.expiry+sharedGrace, false)
+		if err == nil {
 			from, err = c.consume(name, 1, true)
 		}
 		if err != nil && (tries == maxJoinTries || refusal.Of(err).Code != refusal.NotFound) {

@@ -55,7 +55,8 @@ func (c *connection) receive(p wire.Packet) error {
 	c.warnOfDots(m.Topic)
 	switch {
 	case m.QoS == 2 && c.isRepeated(m.ID):
-		if c.flushRetaining(); !c.closing() {
+		c.flushRetaining()
+		if !c.closing() {
 			c.number(&m)
 			c.channels[0].Skip(rabbit.Stored, nil) // in order, so after the original is synced
 		}
@@ -79,7 +80,8 @@ func (c *connection) resolveAlias(m *wire.Publish) error {
 		}
 		c.aliases[alias] = bytes.Clone(m.Topic)
 	default:
-		if m.Topic, ok = c.aliases[alias]; !ok {
+		m.Topic, ok = c.aliases[alias]
+		if !ok {
 			return wire.Errorf(wire.ProtocolError, "the topic alias %d is not defined", alias)
 		}
 	}
@@ -124,7 +126,8 @@ func (c *connection) warnOfDots(topic []byte) {
 
 // number gives the next publish its number, before its confirm can arrive.
 func (c *connection) number(m *wire.Publish) {
-	if c.published++; m.QoS > 0 {
+	c.published++
+	if m.QoS > 0 {
 		c.mu.Lock()
 		c.unconfirmed = append(c.unconfirmed, unconfirmed{c.published, m.ID, wire.TypePuback + wire.Type(m.QoS-1)})
 		c.mu.Unlock()
@@ -133,7 +136,8 @@ func (c *connection) number(m *wire.Publish) {
 
 // publish routes a message, unless err has refused it. It returns an error that no PUBACK can report.
 func (c *connection) publish(m *wire.Publish, err error) error {
-	if c.number(m); err == nil {
+	c.number(m)
+	if err == nil {
 		err = c.route(m)
 	}
 	if err == nil || m.QoS == 0 || c.version != wire.V5 || !isRefusal(err) {
@@ -162,7 +166,8 @@ func (c *connection) route(m *wire.Publish) error {
 // flushRetaining stores the retained messages that have been collected, and then routes them.
 func (c *connection) flushRetaining() {
 	all := c.retaining
-	if c.retaining = nil; len(all) == 0 {
+	c.retaining = nil
+	if len(all) == 0 {
 		return
 	}
 	for i, err := range c.retain(all) {
@@ -181,7 +186,8 @@ func (c *connection) retain(all []wire.Publish) []error {
 	var writes sync.WaitGroup
 	for i := range all {
 		m := &all[i]
-		if errs[i] = c.Request(false, func() error { return c.checkRetained(m) }); errs[i] == nil {
+		errs[i] = c.Request(false, func() error { return c.checkRetained(m) })
+		if errs[i] == nil {
 			writes.Add(1)
 			c.Broker().MQTT.Retain(c.Client, c.Vhost(), retainedOf(m, c.clientID, c.Now()), func(err error) { errs[i] = err; writes.Done() })
 		}

@@ -21,7 +21,8 @@ func TestEveryVersionAndQoS(t *testing.T) {
 	for v := wire.V31; v <= wire.V5; v++ {
 		for qos := range wire.Options(3) {
 			sub := n.connectWith(wire.Connect{Version: v, CleanStart: true}).subscribe("firmware/+", qos)
-			n.connectWith(wire.Connect{Version: v, CleanStart: true}).publish(msg("firmware/v1.2*", "a", 0), msg("firmware/v1/2", "no", 1), msg("firmware/", "b", 1))
+			n.connectWith(wire.Connect{Version: v, CleanStart: true}).publish(msg("firmware/v1.2*", "a", 0),
+				msg("firmware/v1/2", "no", 1), msg("firmware/", "b", 1))
 			a, b := sub.receive("a"), sub.receive("b")
 			if string(a.Topic) != "firmware/v1.2*" || a.QoS != 0 || b.QoS != min(qos.QoS(), 1) {
 				t.Errorf("version %d, QoS %d: %+v, %+v", v, qos, a, b)
@@ -88,7 +89,8 @@ func TestPropertiesArriveInOrderWithoutTheAlias(t *testing.T) {
 	sub := n.connect("s").subscribe("t", 1)
 	want := slices.Concat(userProperty("z", "1"), number(wire.PayloadFormat, 1), userProperty("BCC", "x"), userProperty("z", "2"))
 	first, second := msg("t", "a", 1), msg("", "b", 1)
-	first.Properties, second.Properties = slices.Concat(number(wire.TopicAlias, 3), want), number(wire.TopicAlias, 3).AppendNumber(wire.MessageExpiry, 600)
+	first.Properties, second.Properties = slices.Concat(number(wire.TopicAlias, 3), want),
+		number(wire.TopicAlias, 3).AppendNumber(wire.MessageExpiry, 600)
 	n.connect("p").publish(first, second)
 	if got := sub.receive("a").Properties; !bytes.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -50,7 +50,8 @@ func (c *connection) findRetained(s *subscription) error {
 	if err := c.readPage(&first, s); err != nil || first.atEnd() {
 		return err
 	}
-	if c.owe(s); len(c.owed) == 1 {
+	c.owe(s)
+	if len(c.owed) == 1 {
 		c.cursor = first
 	}
 	return nil
@@ -58,7 +59,8 @@ func (c *connection) findRetained(s *subscription) error {
 
 func (r *replay) owe(s *subscription) {
 	r.forgive(s)
-	if r.owed = append(r.owed, s); s.qos == 1 {
+	r.owed = append(r.owed, s)
+	if s.qos == 1 {
 		if r.unacknowledged == nil {
 			r.unacknowledged = map[uint64]struct{}{}
 		}
@@ -117,7 +119,8 @@ func (c *connection) continueRetained() {
 	}
 	c.replayDue = true
 	c.WhenWritable(func() {
-		if c.replayDue = false; c.closing() {
+		c.replayDue = false
+		if c.closing() {
 			return
 		}
 		if err := c.sendRetained(); err != nil {

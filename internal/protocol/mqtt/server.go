@@ -38,7 +38,9 @@ type Server struct {
 // New returns a server that does not listen yet.
 func New(shared *rabbit.Server, opts Options) *Server {
 	s := &Server{shared: shared, opts: opts, exchange: []byte(opts.Exchange), topics: mapping{opts.DotsSeparate}}
-	s.Listener = shared.NewListener(opts.Logger.With("protocol", "mqtt"), opts.LoginFrom, func(c *rabbit.Client) rabbit.Protocol { return s.newConnection(c) })
+	s.Listener = shared.NewListener(opts.Logger.With("protocol", "mqtt"), opts.LoginFrom, func(c *rabbit.Client) rabbit.Protocol {
+		return s.newConnection(c)
+	})
 	opts.Broker.MQTT.CheckRightsWith(rights{opts.Broker, opts.Exchange})
 	opts.Broker.MQTT.PublishWillsWith(func(w *mqttstore.DueWill, done func(error)) {
 		go func() { done(s.publishWill(w)) }()

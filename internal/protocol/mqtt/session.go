@@ -72,16 +72,20 @@ func (c *connection) bindingsOf(queue string) []metadata.Binding {
 	if c.Broker().Queue(c.Vhost(), queue) == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Collect(c.BindingsTo(queue, false)), func(b metadata.Binding) bool { return b.Source != c.server.opts.Exchange })
+	return slices.DeleteFunc(slices.Collect(c.BindingsTo(queue, false)), func(b metadata.Binding) bool {
+		return b.Source != c.server.opts.Exchange
+	})
 }
 
 // resumeSession restores the subscriptions. If a queue has been deleted, it reports that the session is
 // not present, so that the client subscribes again.
 func (c *connection) resumeSession() (present bool, err error) {
 	var state savedState
-	if c.saved = c.session.State; len(c.saved) > 0 {
+	c.saved = c.session.State
+	if len(c.saved) > 0 {
 		in := codec.NewReader(c.saved)
-		if in.Fields(state.fields); in.Err() != nil {
+		in.Fields(state.fields)
+		if in.Err() != nil {
 			return false, fmt.Errorf("reading the session: %w", in.Err())
 		}
 	}

@@ -24,7 +24,8 @@ func TestTakeoverKeepsUnacknowledgedMessages(t *testing.T) {
 	if m := second.receive("2"); first.present || !second.present || !m.Dup {
 		t.Errorf("present: %t, then %t; DUP: %t", first.present, second.present, m.Dup)
 	}
-	if n.connectWith(wire.Connect{ClientID: []byte("d"), CleanStart: true}).present || n.broker.Queue("/", mqttstore.QueueName("d", 1)) != nil {
+	if n.connectWith(wire.Connect{ClientID: []byte("d"), CleanStart: true}).present ||
+		n.broker.Queue("/", mqttstore.QueueName("d", 1)) != nil {
 		t.Error("Clean Start has kept the session")
 	}
 }
@@ -82,7 +83,8 @@ func TestASessionWithoutItsQueueIsNotPresent(t *testing.T) {
 func TestASessionImportedFromRabbitMQ(t *testing.T) {
 	n := start(t)
 	n.bindQueue("mqtt-subscription-dqos1", "a.*", field.Table(nil).AppendInt("x-expires", 86_400_000),
-		field.Table(nil).AppendString("x-binding-key", "a.*").AppendTable("x-mqtt-subscription-opts", field.Table(nil).AppendInt("id", 7).AppendInt("qos", 1)))
+		field.Table(nil).AppendString("x-binding-key", "a.*").
+			AppendTable("x-mqtt-subscription-opts", field.Table(nil).AppendInt("id", 7).AppendInt("qos", 1)))
 	p := n.connect("p")
 	p.publish(msg("a/b", "waiting", 1))
 	d := n.connect("d", lasting())

@@ -116,10 +116,12 @@ func (from *source) apply(m *wire.Publish, retained, own bool) (wanted bool) {
 		return true
 	}
 	use := func(s *subscription) {
-		if matched = true; s.noLocal && own {
+		matched = true
+		if s.noLocal && own {
 			return
 		}
-		if wanted, m.Retain = true, m.Retain || retained && s.retainAsPublished; s.id != 0 {
+		wanted, m.Retain = true, m.Retain || retained && s.retainAsPublished
+		if s.id != 0 {
 			m.Properties = m.Properties.AppendNumber(wire.SubscriptionID, s.id)
 		}
 	}

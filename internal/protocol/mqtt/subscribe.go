@@ -24,7 +24,8 @@ func (c *connection) changeSubscriptions(p wire.Packet) error {
 	if m.Count > maxSubscriptions {
 		return wire.Errorf(wire.QuotaExceeded, "a packet has at most %d filters", maxSubscriptions)
 	}
-	if c.AwaitPending(); c.closing() {
+	c.AwaitPending()
+	if c.closing() {
 		return nil
 	}
 	c.pause()
@@ -124,7 +125,8 @@ func (c *connection) checkRoom(s *subscription) error {
 		if old := from.byFilter[s.filter]; old != nil && old.group == s.group {
 			return nil
 		}
-		if all += len(from.byFilter); from.member != nil {
+		all += len(from.byFilter)
+		if from.member != nil {
 			shared++
 		}
 	}

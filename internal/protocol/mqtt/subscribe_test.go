@@ -100,7 +100,8 @@ func TestRetainedMessagesPrecedeLiveOnesWithinTheWindow(t *testing.T) {
 	p.publish(msg("t/199", "live", 1))
 	for range len(all)/2 - 1 {
 		a, b := s.receive(old), s.receive(old)
-		if s.ping(); !a.Retain {
+		s.ping()
+		if !a.Retain {
 			t.Fatal("RETAIN is not set")
 		}
 		s.ack(a)

@@ -66,12 +66,14 @@ func (m mapping) parseFilter(text []byte) (group, filter string, err error) {
 	rest, shared := bytes.CutPrefix(text, []byte("$share/"))
 	if shared {
 		var name []byte
-		if name, rest, _ = bytes.Cut(rest, []byte("/")); !wire.IsTopic(name) || len(rest) == 0 {
+		name, rest, _ = bytes.Cut(rest, []byte("/"))
+		if !wire.IsTopic(name) || len(rest) == 0 {
 			return "", "", wire.Errorf(wire.InvalidFilter, "%q is not of the form $share/GROUP/FILTER", text)
 		}
 		group = string(name)
 	}
-	if filter = string(m.normalize(rest)); filter == "" {
+	filter = string(m.normalize(rest))
+	if filter == "" {
 		return "", "", wire.Errorf(wire.InvalidFilter, "the filter is empty")
 	}
 	previous := ""

@@ -48,7 +48,11 @@ func (c *connection) willOf(m *wire.Publish) (*mqttstore.Will, error) {
 	}
 	seconds, _ := m.Properties.Number(wire.WillDelay)
 	stored := storedWill{c.server.exchange, c.server.topics, c.version, *m}
-	return &mqttstore.Will{Delay: time.Duration(seconds) * time.Second, Topic: string(m.Topic), Data: codec.AppendFields(nil, stored.fields)}, nil
+	return &mqttstore.Will{
+		Delay: time.Duration(seconds) * time.Second,
+		Topic: string(m.Topic),
+		Data:  codec.AppendFields(nil, stored.fields),
+	}, nil
 }
 
 // publishWill publishes a will with its owner's current rights. After an error it must be tried again.
@@ -85,7 +89,8 @@ func (p *willPublisher) publishWill(m *wire.Publish) (err error) {
 		return err
 	}
 	if m.Retain {
-		if err = p.retain([]wire.Publish{*m})[0]; err != nil && !isRefusal(err) {
+		err = p.retain([]wire.Publish{*m})[0]
+		if err != nil && !isRefusal(err) {
 			return err
 		}
 	}

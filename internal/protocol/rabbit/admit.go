@@ -70,7 +70,8 @@ func (ch *Channel) admitPublish() error {
 	if err := ch.admit(); errors.Is(err, ErrClosed) || !ch.server.opts.Broker.Metadata.CutOff() {
 		return err
 	}
-	if ch.awaitUnblocked(); ch.closing {
+	ch.awaitUnblocked()
+	if ch.closing {
 		return nil
 	}
 	return ch.admit()
@@ -85,7 +86,8 @@ func (s *Client) confirmed(handle func() error) (err error) {
 		return handle()
 	}
 	_, unconfirmed := s.server.opts.Broker.Lookup(func() bool {
-		if err = handle(); err == nil {
+		err = handle()
+		if err == nil {
 			return true
 		}
 		c := refusal.Of(err).Code

@@ -35,7 +35,8 @@ func (s *Client) awaitUnblocked() {
 			ch.flushRequeues(nil)
 		}
 		s.grantCredit()
-		if s.setBlocked(why); !s.waitForAlarm() {
+		s.setBlocked(why)
+		if !s.waitForAlarm() {
 			return
 		}
 	}
@@ -79,7 +80,8 @@ func (s *Client) scheduleRetry() {
 
 // retryParked submits the parked batches if the alarm has ended.
 func (s *Client) retryParked() {
-	if s.retryDue = false; s.server.blockedBy() != "" {
+	s.retryDue = false
+	if s.server.blockedBy() != "" {
 		s.scheduleRetry()
 		return
 	}
@@ -97,7 +99,8 @@ func (s *Client) submitParked() {
 
 func (s *Client) takeParked() []*batch {
 	all := s.parkedBatches
-	if s.parkedBatches = nil; len(all) > 0 {
+	s.parkedBatches = nil
+	if len(all) > 0 {
 		s.memory.Requests.Unpark(0)
 	}
 	return all

@@ -50,7 +50,12 @@ func (s *Client) auditTarget(operation, target string) {
 
 // failLogin audits a failed login, and blocks until the refusal may be sent.
 func (s *Client) failLogin(mechanism, user string) {
-	e := audit.Entry{Protocol: s.traits.Name, Who: s.principal, Operation: mechanism, Error: cmp.Or(s.whyNotGuest(user), "wrong name or credentials")}
+	e := audit.Entry{
+		Protocol:  s.traits.Name,
+		Who:       s.principal,
+		Operation: mechanism,
+		Error:     cmp.Or(s.whyNotGuest(user), "wrong name or credentials"),
+	}
 	e.Who.Name = user
 	s.server.opts.Audit.FailLogin(e, s.aborted)
 }

@@ -108,7 +108,8 @@ func (ch *Channel) enqueue(queues []*queues.Queue, f queues.BatchInfo, body []by
 	p := &ch.batches
 	if p.latest == nil || !p.latest.accepts(queues, f) {
 		ch.endRun()
-		if p.latest = p.find(queues, f); p.latest == nil {
+		p.latest = p.find(queues, f)
+		if p.latest == nil {
 			if len(p.open) >= maxOpenBatches || len(p.open) > 0 && len(queues) > maxPackedTargets {
 				ch.flushBatches()
 			}
@@ -241,7 +242,8 @@ func (ch *Channel) submit(b *batch, mayPark bool) bool {
 			ch.finish(1)
 			return false
 		}
-		if ch.help(); !ch.awaitAccepting() {
+		ch.help()
+		if !ch.awaitAccepting() {
 			b.finish()
 			ch.server.recycle(b)
 			return true

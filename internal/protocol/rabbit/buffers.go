@@ -9,7 +9,8 @@ func (c *conn) prepareBuffer(need int) error {
 	allocated := size
 	if size == need && need > max(maxReadBuffer, len(c.buf)) {
 		// A large frame gets memory as it arrives. It reserves all at once, or frames would wait for each other.
-		if allocated = len(c.buf); have == allocated {
+		allocated = len(c.buf)
+		if have == allocated {
 			allocated = min(need, bodyGrowth*have)
 		}
 	}
@@ -44,7 +45,8 @@ func (c *conn) bufferSize(need int) int {
 	case c.end == size && size < maxReadBuffer && c.client.mayGrowBuffer(4*size):
 		size, c.idle = 4*size, 0 // the last read filled it
 	case c.end < size/8:
-		if c.idle++; c.idle > 64 && size > minReadBuffer && have == 0 {
+		c.idle++
+		if c.idle > 64 && size > minReadBuffer && have == 0 {
 			size, c.idle = minReadBuffer, 0
 		}
 	default:

@@ -69,7 +69,13 @@ func TestMessagesAllocateNothing(t *testing.T) {
 	t.Run("without rules", func(t *testing.T) { checkBurstAllocations(t, nil) })
 	t.Run("with a denial", func(t *testing.T) {
 		checkBurstAllocations(t, []access.Rule{{
-			Principal: access.GuestName, Type: access.Topic, Matching: access.Literal, Name: "other", Operation: access.OpAll, Deny: true, Host: access.Any,
+			Principal: access.GuestName,
+			Type:      access.Topic,
+			Matching:  access.Literal,
+			Name:      "other",
+			Operation: access.OpAll,
+			Deny:      true,
+			Host:      access.Any,
 		}})
 	})
 }

@@ -96,8 +96,13 @@ type transport struct {
 func newClient(s *Server, client string, loopback bool) *Client {
 	x := &Client{
 		server: s, channels: make(map[*Channel]struct{}),
-		identity:  identity{address: client, principal: access.Principal{Loopback: loopback, Host: listen.Peer(client).Host}},
-		transport: transport{hungUp: func() bool { return false }, startHeartbeats: func(time.Duration, []byte) {}, disconnect: func() {}, connName: func() string { return client }},
+		identity: identity{address: client, principal: access.Principal{Loopback: loopback, Host: listen.Peer(client).Host}},
+		transport: transport{
+			hungUp:          func() bool { return false },
+			startHeartbeats: func(time.Duration, []byte) {},
+			disconnect:      func() {},
+			connName:        func() string { return client },
+		},
 		readState: readState{run: listen.NewRunner(s.opts.Broker, maxPolledRead)},
 		mailbox:   mailbox{wakeReader: func() {}, answer: make(chan struct{}, 1)},
 	}

@@ -84,7 +84,8 @@ func TestNackIsNeverCovered(t *testing.T) {
 	if got, want := told(t, c), "ack 2 true, nack 6 true, ack 8 true"; got != want {
 		t.Errorf("told %q, want %q", got, want)
 	}
-	if c.Settle([]uint64{spans[4]}, rabbit.Stored); told(t, c) != "ack 10 true" {
+	c.Settle([]uint64{spans[4]}, rabbit.Stored)
+	if told(t, c) != "ack 10 true" {
 		t.Error("the last is not told")
 	}
 }
@@ -117,11 +118,13 @@ func TestConfirmsTellEachPublishOnce(t *testing.T) {
 			if _, err := fmt.Sscan(line, &word, &tag, &multiple); err != nil {
 				t.Fatal(line, err)
 			}
-			if skip(); !multiple && tag != done+1 {
+			skip()
+			if !multiple && tag != done+1 {
 				t.Fatalf("%s after %d", line, done)
 			}
 			for done < tag {
-				if done++; fates[done] == rabbit.Pending || fates[done] != rabbit.ReturnedAcked && (fates[done] == rabbit.Stored) != (word == "ack") {
+				done++
+				if fates[done] == rabbit.Pending || fates[done] != rabbit.ReturnedAcked && (fates[done] == rabbit.Stored) != (word == "ack") {
 					t.Fatalf("%s covers %d, whose fate is %d", line, done, fates[done])
 				}
 			}
@@ -156,7 +159,8 @@ func TestConfirmsTellEachPublishOnce(t *testing.T) {
 		settle(0)
 	}
 	check()
-	if skip(); int(done) != len(fates)-1 {
+	skip()
+	if int(done) != len(fates)-1 {
 		t.Errorf("%d of %d publishes were told", done, len(fates)-1)
 	}
 }

@@ -19,7 +19,13 @@ import (
 func (l *Listener) newConn(nc net.Conn) *conn {
 	s := l.server
 	c := &conn{
-		nc: nc, server: s, screen: l.screen, since: s.opts.Clock.Now(), wakeReader: make(chan struct{}, 1), aborted: make(chan struct{}), finished: make(chan struct{}),
+		nc:         nc,
+		server:     s,
+		screen:     l.screen,
+		since:      s.opts.Clock.Now(),
+		wakeReader: make(chan struct{}, 1),
+		aborted:    make(chan struct{}),
+		finished:   make(chan struct{}),
 	}
 	c.client = newClient(s, nc.RemoteAddr().String(), isLoopback(nc.RemoteAddr()))
 	c.client.certificate, c.client.inProcess = listen.Certificate(nc), isInProcess(nc.RemoteAddr())
@@ -43,7 +49,8 @@ func (l *Listener) newConn(nc net.Conn) *conn {
 	}
 	c.beat = time.AfterFunc(time.Hour, c.heartbeat)
 	c.beat.Stop()
-	if c.socket = listen.NewSocket(nc); c.socket != nil {
+	c.socket = listen.NewSocket(nc)
+	if c.socket != nil {
 		c.client.flush = c.Flush
 		a := s.flushers.Assign()
 		c.client.out.scheduleFlush = func() { a.Add(c) }
@@ -248,7 +255,8 @@ func (c *conn) readLoop() error {
 		case p != was && p == Closing:
 			c.deadline = time.Now().Add(c.server.times.close)
 		}
-		if was = c.client.phase; c.client.abort {
+		was = c.client.phase
+		if c.client.abort {
 			return errAborted
 		}
 		switch {
@@ -451,7 +459,8 @@ func (c *conn) waitForAlarm() bool {
 	case <-c.aborted:
 		return false
 	default:
-		if c.client.runPosted(); !c.shutdownBy.IsZero() {
+		c.client.runPosted()
+		if !c.shutdownBy.IsZero() {
 			c.sendShutdown() // input in transit could not be stored anyway
 		}
 		return c.client.phase == Running

@@ -26,7 +26,8 @@ func (c *conn) startWriter() {
 func (c *conn) runWriter() {
 	c.server.writers.Add(1)
 	idle, err := c.writeLoop()
-	if c.server.writers.Add(-1); idle {
+	c.server.writers.Add(-1)
+	if idle {
 		c.client.creditMemory.release() // the next grant of credit starts a new writer
 		return
 	}
@@ -69,7 +70,8 @@ func (c *conn) writeLoop() (idle bool, err error) {
 			select {
 			case <-out.wake:
 			case <-tick.C:
-				if c.releaseOutput(!worked); !worked && c.writerMayExit() {
+				c.releaseOutput(!worked)
+				if !worked && c.writerMayExit() {
 					return true, nil
 				}
 				worked = false
@@ -99,7 +101,8 @@ func (c *conn) writerMayExit() bool {
 func (c *conn) writeAll(out *outbox) (some bool, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if some = len(c.unwritten) > 0; some {
+	some = len(c.unwritten) > 0
+	if some {
 		if err := c.write(c.unwritten); err != nil {
 			return true, err
 		}
@@ -120,7 +123,8 @@ func (c *conn) write(b []byte) error {
 		}
 		c.client.memory.Answers.BeginTransfer()
 		n, err := c.writeSome(b)
-		if c.client.memory.Answers.EndTransfer(n); err != nil {
+		c.client.memory.Answers.EndTransfer(n)
+		if err != nil {
 			return err
 		}
 		c.written(n)

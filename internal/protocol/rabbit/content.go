@@ -199,7 +199,8 @@ func (ch *Channel) Publish(m *message.Message) error {
 func (ch *Channel) Discard() {
 	c := &ch.content
 	ch.releaseMessage(0)
-	if c.Body, c.Sections, c.MQTT = nil, nil, nil; c.body != nil {
+	c.Body, c.Sections, c.MQTT = nil, nil, nil
+	if c.body != nil {
 		ch.recycleBody()
 	}
 	if cap(c.Properties) > maxKeptProperties {

@@ -84,13 +84,15 @@ func (c *Subscription) affordableLocked(n int) (affordable, size int) {
 	if n <= 0 {
 		return n, 0
 	}
-	if size = MessageSize(c.queue); size == 0 && s.memory.Answers.Scarce() {
+	size = MessageSize(c.queue)
+	if size == 0 && s.memory.Answers.Scarce() {
 		size = c.average
 	}
 	if n*size <= smallOutput || size > budget.Allowance/2 && c.queue.ReservesDeliveries() {
 		return n, size
 	}
-	if n = s.creditMemory.take(n, size); n > 0 {
+	n = s.creditMemory.take(n, size)
+	if n > 0 {
 		s.out.startWriter() // the writer releases the reservation if no delivery comes
 	}
 	return n, size

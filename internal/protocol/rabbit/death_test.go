@@ -44,7 +44,11 @@ func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 		p.send(1, &wire.QueueBind{Queue: []byte(q), Exchange: []byte("amq.direct"), RoutingKey: []byte(q)})
 		expect[wire.QueueBindOk](p, 1)
 	}
-	p.send(1, &wire.QueueBind{Queue: []byte("red"), Exchange: []byte("amq.headers"), Arguments: field.Table(nil).AppendString("colour", "red")})
+	p.send(1, &wire.QueueBind{
+		Queue:     []byte("red"),
+		Exchange:  []byte("amq.headers"),
+		Arguments: field.Table(nil).AppendString("colour", "red"),
+	})
 	expect[wire.QueueBindOk](p, 1)
 	dlx := func(exchange string) field.Table {
 		return field.Table(nil).AppendString("x-dead-letter-exchange", exchange)
@@ -70,7 +74,8 @@ func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 		p.send(1, &wire.QueueBind{Queue: []byte(c.queue), Exchange: []byte("in")})
 		expect[wire.QueueBindOk](p, 1)
 		h := field.Table(nil).AppendArray("CC", list("cc")).AppendArray("BCC", list("bcc")).AppendString("colour", c.colour)
-		p.publish(1, &wire.BasicPublish{Exchange: []byte("in"), RoutingKey: []byte("own")}, field.Properties{Flags: field.HasHeaders, Headers: h}, c.queue)
+		p.publish(1, &wire.BasicPublish{Exchange: []byte("in"), RoutingKey: []byte("own")},
+			field.Properties{Flags: field.HasHeaders, Headers: h}, c.queue)
 		p.send(1, &wire.BasicGet{Queue: []byte(c.queue)})
 		tag := expect[wire.BasicGetOk](p, 1).DeliveryTag
 		p.content(1)

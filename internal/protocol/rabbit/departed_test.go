@@ -48,7 +48,8 @@ func TestDeletedUser(t *testing.T) {
 	stays, goes := dial(t, addr), dialAs(t, addr, "\x00app\x00secret")
 	s.EndUser("app")
 	var m wire.ConnectionClose
-	if err := wire.Parse(&m, goes.until(wire.IDConnectionClose)); err != nil || string(m.ReplyText) != "CONNECTION_FORCED - user 'app' was deleted" {
+	err := wire.Parse(&m, goes.until(wire.IDConnectionClose))
+	if err != nil || string(m.ReplyText) != "CONNECTION_FORCED - user 'app' was deleted" {
 		t.Errorf("%s, %v", m.ReplyText, err)
 	}
 	stays.write(wire.AppendMethod(nil, 1, &wire.BasicQos{}))
@@ -60,13 +61,21 @@ func TestDeletedUser(t *testing.T) {
 func TestDelayIsNegated(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("later"), Type: []byte("x-delayed-message"), Arguments: field.Table(nil).AppendString("x-delayed-type", "fanout")})
+	p.send(1, &wire.ExchangeDeclare{
+		Exchange:  []byte("later"),
+		Type:      []byte("x-delayed-message"),
+		Arguments: field.Table(nil).AppendString("x-delayed-type", "fanout"),
+	})
 	expect[wire.ExchangeDeclareOk](p, 1)
 	q := p.queue(1, wire.QueueDeclare{})
 	p.send(1, &wire.QueueBind{Queue: []byte(q), Exchange: []byte("later")})
 	expect[wire.QueueBindOk](p, 1)
 	p.consume(1, q, nil)
-	for _, delay := range []field.Value{{Tag: field.TagInt32, Raw: []byte{0, 0, 0, 5}}, {Tag: field.TagUint8, Raw: []byte{5}}, {Tag: field.TagInt64, Raw: []byte{0, 0, 0, 0, 0, 0, 0, 0}}} {
+	for _, delay := range []field.Value{
+		{Tag: field.TagInt32, Raw: []byte{0, 0, 0, 5}},
+		{Tag: field.TagUint8, Raw: []byte{5}},
+		{Tag: field.TagInt64, Raw: []byte{0, 0, 0, 0, 0, 0, 0, 0}},
+	} {
 		headers := field.Table(nil).AppendValue("x-delay", delay)
 		p.publish(1, &wire.BasicPublish{Exchange: []byte("later")}, field.Properties{Flags: field.HasHeaders, Headers: headers}, "m")
 		expect[wire.BasicDeliver](p, 1)

@@ -37,7 +37,8 @@ func (ch *Channel) Get(name string, noAck bool, encode GetEncoder) (bool, error)
 	defer memory.Release()
 	got, err := ch.getFrom(queues, noAck, g, encode)
 	if !got && err == nil {
-		if ch.catchUp(queues); readyIn(queues...) > 0 {
+		ch.catchUp(queues)
+		if readyIn(queues...) > 0 {
 			got, err = ch.getFrom(queues, noAck, g, encode)
 		}
 	}
@@ -81,7 +82,8 @@ func (ch *Channel) getFrom(targets []*queues.Queue, noAck bool, g *guard.Guard, 
 		others := readyIn(targets...) - readyIn(q)
 		ch.await(func(done func()) {
 			q.Get(ch.leaseSession(), noAck, g, func(d *queues.Delivery, remaining int64, ok bool, e error) {
-				if err = e; err == nil && ok {
+				err = e
+				if err == nil && ok {
 					got = true
 					ch.answerGet(q, d, remaining+others, noAck, encode)
 				}

@@ -20,7 +20,8 @@ func TestProtocolHeader(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	for _, junk := range []string{"GET / HTTP/1.1\r\n", "AMQP\x00\x01\x00\x00", "AMQP\x01\x01\x09\x01", "\x16\x03\x01"} {
 		p := connect(t, s)
-		if p.raw([]byte(junk)); !errors.Is(p.err, rabbit.ErrClosed) {
+		p.raw([]byte(junk))
+		if !errors.Is(p.err, rabbit.ErrClosed) {
 			t.Errorf("%q: %v", junk, p.err)
 		}
 		if got := string(p.s.TakeOutput(nil)); got != wire.ProtocolHeader {
@@ -231,7 +232,8 @@ func TestMethodsOutOfTurn(t *testing.T) {
 
 	p = connect(t, s)
 	p.raw([]byte(wire.ProtocolHeader))
-	if p.send(1, &wire.ChannelOpen{}); !errors.Is(p.err, rabbit.ErrSilent) {
+	p.send(1, &wire.ChannelOpen{})
+	if !errors.Is(p.err, rabbit.ErrSilent) {
 		t.Errorf("a channel before the login: %v", p.err)
 	}
 }

@@ -161,13 +161,15 @@ func (p *peer) raw(b []byte) {
 	if p.err != nil {
 		p.tb.Fatalf("the session has ended: %v", p.err)
 	}
-	if p.polled = !p.polled; p.polled {
+	p.polled = !p.polled
+	if p.polled {
 		b = b[p.s.Poll(b):]
 	}
 	n, _, err := p.s.Feed(b)
 	p.s.EndBurst()
 	p.s.RunPosted()
-	if p.err = err; err == nil && n != len(b) {
+	p.err = err
+	if err == nil && n != len(b) {
 		p.tb.Fatalf("%d of %d bytes were taken", n, len(b))
 	}
 }

@@ -4,7 +4,8 @@ import "time"
 
 // startHeartbeats sends frame after each interval without output; 0 disables that.
 func (c *conn) startHeartbeats(interval time.Duration, frame []byte) {
-	if c.beatInterval, c.beatFrame = interval, frame; interval > 0 {
+	c.beatInterval, c.beatFrame = interval, frame
+	if interval > 0 {
 		c.beat.Reset(interval)
 	}
 }

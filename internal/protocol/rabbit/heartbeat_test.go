@@ -48,13 +48,15 @@ func TestHeartbeats(t *testing.T) {
 				t.Fatal(err)
 			}
 			if ok {
-				if b = b[n:]; f.Type == wire.FrameHeartbeat {
+				b = b[n:]
+				if f.Type == wire.FrameHeartbeat {
 					beats++
 				}
 				continue
 			}
 			more := make([]byte, 4096)
-			if n, err = client.Read(more); errors.Is(err, io.EOF) {
+			n, err = client.Read(more)
+			if errors.Is(err, io.EOF) {
 				break
 			}
 			b = append(b, more[:n]...)

@@ -88,7 +88,8 @@ func (ch *Channel) reserveMessage(body, properties int) error {
 
 // growReservation reserves n more bytes for the channel's message.
 func (ch *Channel) growReservation(n int) error {
-	if limit := max(maxUnfinished*ch.server.opts.Budget.Limit(), maxTransactionBytes); int64(ch.assembling+ch.uncommitted-ch.content.reserved) > limit {
+	limit := max(maxUnfinished*ch.server.opts.Budget.Limit(), maxTransactionBytes)
+	if int64(ch.assembling+ch.uncommitted-ch.content.reserved) > limit {
 		return refusal.New(refusal.PreconditionFailed, "the unfinished messages and transactions of this connection exceed %d bytes of memory; "+
 			"commit more often, or publish fewer large messages at a time", limit)
 	}

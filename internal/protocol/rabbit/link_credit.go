@@ -170,7 +170,8 @@ func (c *Subscription) requeueHeld(count uint32) {
 	ch, l := c.ch, c.link
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	if l.requeueDue = false; len(ch.held) == 0 {
+	l.requeueDue = false
+	if len(ch.held) == 0 {
 		return
 	}
 	if l.state.Count != count || c.queue == nil && !ch.memory.Answers.Scarce() {
@@ -182,7 +183,8 @@ func (c *Subscription) requeueHeld(count uint32) {
 		ch.unholdLocked(&ch.held[i])
 		leases[i] = ch.held[i].lease
 	}
-	if ch.held = nil; c.queue == nil {
+	ch.held = nil
+	if c.queue == nil {
 		ch.counts[stats.Dropped].Add(int64(len(leases)))
 		return
 	}
@@ -209,7 +211,8 @@ func (c *Subscription) drainLocked() {
 	if p.draining {
 		return
 	}
-	if p.want = p.wantLocked(); !p.grantLocked() {
+	p.want = p.wantLocked()
+	if !p.grantLocked() {
 		c.requestCreditLocked()
 		return
 	}
@@ -249,5 +252,6 @@ func (c *Subscription) reportCreditLocked() {
 // LimitsReturns reports whether the subscription's queue has a delivery limit or a retry backoff.
 func (c *Subscription) LimitsReturns() bool {
 	s := c.queue.Settings()
-	return s != nil && (s.DeliveryLimit >= 0 && s.DeliveryLimit != lease.CountOnly || s.ReceiveLimit > 0 || s.Retry.First > 0 || s.Retry.Attempts > 0)
+	return s != nil &&
+		(s.DeliveryLimit >= 0 && s.DeliveryLimit != lease.CountOnly || s.ReceiveLimit > 0 || s.Retry.First > 0 || s.Retry.Attempts > 0)
 }

@@ -139,9 +139,11 @@ func TestConfirmsAndReturns(t *testing.T) {
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "not counted")
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, field.Properties{Flags: field.HasPriority, Priority: 3}, "lost")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true},
+		field.Properties{Flags: field.HasPriority, Priority: 3}, "lost")
 	r := expect[wire.BasicReturn](p, 1)
-	if props, body := p.content(1); r.ReplyCode != 312 || string(r.ReplyText) != "NO_ROUTE" || string(r.RoutingKey) != "none" || body != "lost" || props.Priority != 3 {
+	props, body := p.content(1)
+	if r.ReplyCode != 312 || string(r.ReplyText) != "NO_ROUTE" || string(r.RoutingKey) != "none" || body != "lost" || props.Priority != 3 {
 		t.Errorf("returned: %+v %q %+v", r, body, props)
 	}
 	if m := expect[wire.BasicAck](p, 1); m.DeliveryTag != 1 || m.Multiple {
@@ -266,7 +268,8 @@ func TestCopies(t *testing.T) {
 		p.queue(1, wire.QueueDeclare{Queue: []byte(q)})
 	}
 	list := func(s string) field.Array {
-		return field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte(s)}).Append(field.Value{Tag: field.TagString, Raw: []byte("to")})
+		return field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte(s)}).
+			Append(field.Value{Tag: field.TagString, Raw: []byte("to")})
 	}
 	h := field.Table(nil).AppendArray("CC", list("cc")).AppendArray("BCC", list("bcc")).AppendString("k", "v")
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("to")}, field.Properties{Flags: field.HasHeaders, Headers: h}, "x")
@@ -413,7 +416,8 @@ func TestPrefetchOfTheChannelIsShared(t *testing.T) {
 	for i := range 7 {
 		m := expect[wire.BasicDeliver](p, 1)
 		p.content(1)
-		if got[string(m.RoutingKey)]++; i == 4 && len(got) < 2 {
+		got[string(m.RoutingKey)]++
+		if i == 4 && len(got) < 2 {
 			t.Errorf("after 6 messages: %v", got)
 		}
 		p.sync(1)
@@ -478,7 +482,10 @@ func TestDirectReplies(t *testing.T) {
 	worker.channel(1)
 	client.consume(1, rabbit.ReplyQueue, func(m *wire.BasicConsume) { m.NoAck = true })
 	client.queue(1, wire.QueueDeclare{Queue: []byte("rpc")})
-	client.publish(1, &wire.BasicPublish{RoutingKey: []byte("rpc")}, field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(rabbit.ReplyQueue)}, "question")
+	client.publish(1, &wire.BasicPublish{RoutingKey: []byte("rpc")}, field.Properties{
+		Flags:   field.HasReplyTo,
+		ReplyTo: []byte(rabbit.ReplyQueue),
+	}, "question")
 	client.queue(1, wire.QueueDeclare{Queue: []byte("rpc"), Passive: true}) // waits for what was published
 	worker.send(1, &wire.BasicGet{Queue: []byte("rpc"), NoAck: true})
 	expect[wire.BasicGetOk](worker, 1)
@@ -488,7 +495,10 @@ func TestDirectReplies(t *testing.T) {
 	}
 	worker.send(1, &wire.QueueDeclare{Queue: props.ReplyTo, Passive: true})
 	expect[wire.QueueDeclareOk](worker, 1)
-	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, field.Properties{Flags: field.HasCorrelationID, CorrelationID: []byte("7")}, "answer")
+	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, field.Properties{
+		Flags:         field.HasCorrelationID,
+		CorrelationID: []byte("7"),
+	}, "answer")
 	m := expect[wire.BasicDeliver](client, 1)
 	if got, body := client.content(1); body != "answer" || string(got.CorrelationID) != "7" || !bytes.Equal(m.RoutingKey, props.ReplyTo) {
 		t.Errorf("%q %+v %+v", body, got, m)

@@ -196,9 +196,19 @@ func (c *conn) tls() *TLSInfo {
 func (c *conn) describe() ConnectionInfo {
 	s := c.client
 	info := ConnectionInfo{
-		Name: c.name(), Node: NodeName(s.server.opts.Broker), Client: s.address, Server: c.nc.LocalAddr().String(), User: s.principal.Name, Vhost: s.tenant,
-		Since: c.since, Mechanism: s.mechanism, TLS: c.tls(), Protocol: s.traits.Title, Listener: s.traits.Name, Blocked: s.blocked,
-		Traffic: Traffic{c.received, c.reads, c.sent.Load(), c.writes.Load()},
+		Name:      c.name(),
+		Node:      NodeName(s.server.opts.Broker),
+		Client:    s.address,
+		Server:    c.nc.LocalAddr().String(),
+		User:      s.principal.Name,
+		Vhost:     s.tenant,
+		Since:     c.since,
+		Mechanism: s.mechanism,
+		TLS:       c.tls(),
+		Protocol:  s.traits.Title,
+		Listener:  s.traits.Name,
+		Blocked:   s.blocked,
+		Traffic:   Traffic{c.received, c.reads, c.sent.Load(), c.writes.Load()},
 	}
 	for ch := range s.channels {
 		if !ch.closing {
@@ -239,7 +249,13 @@ func (ch *Channel) describe() ChannelInfo {
 			queue = c.queue.Name()
 		}
 		info.Consumers = append(info.Consumers, ConsumerInfo{
-			Tag: tag, Queue: queue, NoAck: c.noAck || c.link != nil && c.link.Presettled, Exclusive: c.exclusive, Active: c.broker == nil || c.broker.Active(), Prefetch: c.prefetch, Arguments: c.arguments,
+			Tag:       tag,
+			Queue:     queue,
+			NoAck:     c.noAck || c.link != nil && c.link.Presettled,
+			Exclusive: c.exclusive,
+			Active:    c.broker == nil || c.broker.Active(),
+			Prefetch:  c.prefetch,
+			Arguments: c.arguments,
 		})
 	}
 	slices.SortFunc(info.Consumers, func(a, b ConsumerInfo) int { return strings.Compare(a.Tag, b.Tag) })

@@ -12,7 +12,8 @@ func (c *conn) lendable() bool { return c.client.run.MayLend() && c.quiescent() 
 // buffer.
 func (c *conn) quiescent() bool {
 	s := c.client
-	return c.start == c.end && s.assembling+s.uncommitted == 0 && len(s.parkedBatches) == 0 && s.phase == Running && len(s.topicConsumers) == 0 && !s.server.Traced(s.tenant)
+	return c.start == c.end && s.assembling+s.uncommitted == 0 && len(s.parkedBatches) == 0 &&
+		s.phase == Running && len(s.topicConsumers) == 0 && !s.server.Traced(s.tenant)
 }
 
 // handlePolled handles the bytes that the poller read and returns how many it consumed; see

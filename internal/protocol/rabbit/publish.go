@@ -89,7 +89,8 @@ func (ch *Channel) publishMessage(body []byte) error {
 		return nil
 	}
 	if routes.Delayed {
-		if info.Delay = delayOf(p); info.Delay > 0 {
+		info.Delay = delayOf(p)
+		if info.Delay > 0 {
 			p.Headers = negateDelay(p.Headers, info.Delay)
 			ch.rewrite(p)
 		}

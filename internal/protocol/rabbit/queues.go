@@ -14,7 +14,8 @@ import (
 
 // DeclareQueue creates a queue or checks an existing one, and returns its name.
 func (s *Client) DeclareQueue(m *declare.Queue) (name string, created bool, err error) {
-	if name = m.Name; name == "" {
+	name = m.Name
+	if name == "" {
 		name = RandomName("amq.gen-")
 	} else if err := declare.CheckQueueName(s.server.opts.Broker, s.tenant, name); err != nil {
 		return "", false, err

@@ -40,7 +40,8 @@ func (b *batch) unrouted() (confirmed bool) {
 			return out
 		}
 		b.eachMessage(func(m *message.Message) {
-			if out = ch.returner.AppendReturn(out, m); len(numbers) > 0 {
+			out = ch.returner.AppendReturn(out, m)
+			if len(numbers) > 0 {
 				out, numbers = ch.encoder.AppendConfirm(out, Confirm{First: numbers[0], Last: numbers[0], Outcome: Stored}), numbers[1:]
 			}
 		})

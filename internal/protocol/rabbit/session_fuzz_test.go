@@ -54,7 +54,8 @@ func FuzzSession(f *testing.F) {
 			if n > end-taken {
 				t.Fatalf("%d of %d bytes were taken", n, end-taken)
 			}
-			if taken += n; err != nil {
+			taken += n
+			if err != nil {
 				return
 			}
 			s.TakeOutput(nil)

@@ -53,7 +53,8 @@ func TestPublishToSNSTopic(t *testing.T) {
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
 	long := strings.Repeat("x", 100_000)
-	burst := append(message0(1, to, headerN(10), "ten"), message0(1, &wire.BasicPublish{RoutingKey: []byte("wrapped")}, field.Properties{}, "direct")...)
+	burst := append(message0(1, to, headerN(10), "ten"),
+		message0(1, &wire.BasicPublish{RoutingKey: []byte("wrapped")}, field.Properties{}, "direct")...)
 	p.raw(append(burst, message0(1, to, headerN(9), "\xff")...))
 	p.publish(1, to, headerN(11), long)
 	for tag := uint64(0); tag != 4; {
@@ -81,8 +82,15 @@ func TestSNSTopicInTransaction(t *testing.T) {
 
 func TestRejectedEnvelopeIsNacked(t *testing.T) {
 	p := snsTopic(t, openBroker(t))
-	p.queue(1, wire.QueueDeclare{Queue: []byte("full"), Arguments: field.Table(nil).AppendInt("x-max-length", 0).AppendString("x-overflow", "reject-publish")})
-	p.send(1, &wire.QueueBind{Queue: []byte("full"), Exchange: []byte("t"), Arguments: field.Table(nil).AppendString("x-sns-RawMessageDelivery", "false")})
+	p.queue(1, wire.QueueDeclare{
+		Queue:     []byte("full"),
+		Arguments: field.Table(nil).AppendInt("x-max-length", 0).AppendString("x-overflow", "reject-publish"),
+	})
+	p.send(1, &wire.QueueBind{
+		Queue:     []byte("full"),
+		Exchange:  []byte("t"),
+		Arguments: field.Table(nil).AppendString("x-sns-RawMessageDelivery", "false"),
+	})
 	expect[wire.QueueBindOk](p, 1)
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
@@ -93,7 +101,12 @@ func TestRejectedEnvelopeIsNacked(t *testing.T) {
 func TestFIFOTopicRefusesAMQP(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("t.fifo"), Type: []byte("fanout"), Durable: true, Arguments: field.Table(nil).AppendString("x-sns-FifoTopic", "true")})
+	p.send(1, &wire.ExchangeDeclare{
+		Exchange:  []byte("t.fifo"),
+		Type:      []byte("fanout"),
+		Durable:   true,
+		Arguments: field.Table(nil).AppendString("x-sns-FifoTopic", "true"),
+	})
 	expect[wire.ExchangeDeclareOk](p, 1)
 	p.publish(1, &wire.BasicPublish{Exchange: []byte("t.fifo")}, field.Properties{}, "m")
 	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - 't.fifo' is an SNS FIFO topic, whose messages need a group: publish through SNS")

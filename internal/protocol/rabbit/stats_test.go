@@ -85,7 +85,8 @@ func TestLimitOfQueues(t *testing.T) {
 	declare("a")
 	expect[wire.QueueDeclareOk](p, 1)
 	declare("b")
-	if m := expect[wire.ChannelClose](p, 1); string(m.ReplyText) != "PRECONDITION_FAILED - cannot declare queue 'b': queue limit in vhost '/' (1) is reached" {
+	m := expect[wire.ChannelClose](p, 1)
+	if string(m.ReplyText) != "PRECONDITION_FAILED - cannot declare queue 'b': queue limit in vhost '/' (1) is reached" {
 		t.Errorf("%d %s", m.ReplyCode, m.ReplyText)
 	}
 	p.send(1, &wire.ChannelCloseOk{})

@@ -54,7 +54,8 @@ func (ch *Channel) consumeStream(queues []*queues.Queue, m *SubscriptionSpec, ta
 	ch.mu.Unlock()
 	switch {
 	case len(queues) > 1:
-		return refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: a topic of %d partitions has no one order", argOffset, where, len(queues))
+		return refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: a topic of %d partitions has no one order",
+			argOffset, where, len(queues))
 	case priority:
 		return refusal.New(refusal.PreconditionFailed, "invalid arg 'x-priority' for %s of queue type rabbit_stream_queue", where)
 	case ch.prefetch == 0 && m.Link == nil:
@@ -135,7 +136,8 @@ func (ch *Channel) streamStart(q *queues.Queue, args field.Table, where string) 
 	if age, isAge := route.ParseAge(string(s)); isText && isAge {
 		return since(ch.now() - age), nil
 	}
-	return nil, refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}", argOffset, where, field.TypeName(v.Tag), v.Raw)
+	return nil, refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}",
+		argOffset, where, field.TypeName(v.Tag), v.Raw)
 }
 
 // offsetAt returns the offset of the first record whose timestamp is at least ms. If no such
@@ -181,8 +183,10 @@ func (s *stream) findStart() error {
 // parseFilters parses the consumer's filter arguments.
 func (s *stream) parseFilters(args field.Table, where string) error {
 	if v, ok := args.Get(argUnfiltered); ok {
-		if s.unfiltered, ok = v.Bool(); !ok {
-			return refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: {unacceptable_type,%s}", argUnfiltered, where, field.TypeName(v.Tag))
+		s.unfiltered, ok = v.Bool()
+		if !ok {
+			return refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: {unacceptable_type,%s}",
+				argUnfiltered, where, field.TypeName(v.Tag))
 		}
 	}
 	v, ok := args.Get(argFilter)
@@ -202,7 +206,8 @@ func (s *stream) parseFilters(args field.Table, where string) error {
 		s.filters = append(s.filters, string(text))
 	}
 	if len(s.filters) == 0 {
-		return refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: a string, or an array of 1 to %d strings", argFilter, where, maxFilters)
+		return refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: a string, or an array of 1 to %d strings",
+			argFilter, where, maxFilters)
 	}
 	return nil
 }
@@ -229,7 +234,8 @@ func (c *Subscription) appendStreamed(b []byte) []byte {
 			continue
 		}
 		c.convert.Read(d, r, c.queue.Name())
-		if d.Streamed = true; c.link == nil {
+		d.Streamed = true
+		if c.link == nil {
 			c.unacked++
 			ch.counted++
 			b = c.sendLocked(b, d, ch.unacked.add(delivery{consumer: c, live: true}))

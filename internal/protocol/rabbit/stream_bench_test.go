@@ -18,7 +18,10 @@ func BenchmarkStreamRead(b *testing.B) {
 	for range stored / 1000 {
 		var burst []byte
 		for range 1000 {
-			burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("s")}, field.Properties{Flags: field.HasDeliveryMode, DeliveryMode: 2}, body)...)
+			burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("s")}, field.Properties{
+				Flags:        field.HasDeliveryMode,
+				DeliveryMode: 2,
+			}, body)...)
 		}
 		p.raw(burst)
 	}

@@ -189,8 +189,10 @@ func TestStreamFilters(t *testing.T) {
 		p.quiet()
 	}
 	for _, args := range []field.Table{
-		field.Table(nil).AppendInt(argFilter, 1), field.Table(nil).AppendArray(argFilter, nil),
-		field.Table(nil).AppendInt(argUnfiltered, 1), field.Table(nil).AppendArray(argFilter, field.Array(nil).Append(field.Value{Tag: field.TagVoid})),
+		field.Table(nil).AppendInt(argFilter, 1),
+		field.Table(nil).AppendArray(argFilter, nil),
+		field.Table(nil).AppendInt(argUnfiltered, 1),
+		field.Table(nil).AppendArray(argFilter, field.Array(nil).Append(field.Value{Tag: field.TagVoid})),
 	} {
 		p.channel(20)
 		p.send(20, &wire.BasicQos{PrefetchCount: 1})
@@ -207,7 +209,8 @@ func TestStreamFilters(t *testing.T) {
 func TestTopicIsReadAsStream(t *testing.T) {
 	b := openBroker(t)
 	created := make(chan []metadata.TopicResult, 1)
-	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "events", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { created <- r })
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "events", Partitions: 1, Replication: -1}},
+		false, func(r []metadata.TopicResult) { created <- r })
 	if r := <-created; r[0].Err != nil {
 		t.Fatal(r[0].Err)
 	}

@@ -62,7 +62,8 @@ func (x *streamer) next() *Subscription {
 	}
 	c := x.ready[0]
 	x.ready[0] = nil
-	if x.ready = x.ready[1:]; len(x.ready) == 0 {
+	x.ready = x.ready[1:]
+	if len(x.ready) == 0 {
 		x.ready = nil
 	}
 	c.stream.queued = false

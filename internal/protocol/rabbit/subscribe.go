@@ -140,7 +140,8 @@ func (ch *Channel) attachConsumer(c *Subscription, exclusive bool, priority int3
 	var err error
 	ch.await(func(done func()) {
 		c.queue.Consume(spec, func(b *queues.Consumer, e error) {
-			if err = e; err == nil {
+			err = e
+			if err == nil {
 				ch.mu.Lock()
 				c.broker = b
 				c.requestCreditLocked()
@@ -181,7 +182,8 @@ func consumerPriority(args field.Table, kind, where string) (int32, error) {
 	}
 	n, ok := v.Int()
 	if !ok {
-		return 0, refusal.New(refusal.PreconditionFailed, "invalid arg 'x-priority' for %s: \"expected integer, got %s\"", where, field.TypeName(v.Tag))
+		return 0, refusal.New(refusal.PreconditionFailed, "invalid arg 'x-priority' for %s: \"expected integer, got %s\"",
+			where, field.TypeName(v.Tag))
 	}
 	n = min(max(n, math.MinInt32), math.MaxInt32)
 	return int32(n), nil

@@ -36,7 +36,8 @@ func (p *peer) spread(from, to int) {
 	p.send(998, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 998)
 	for i := from; i < to; i++ {
-		p.publish(998, &wire.BasicPublish{Exchange: []byte("amq.fanout"), RoutingKey: fmt.Append(nil, "key ", i)}, field.Properties{}, fmt.Sprint(i))
+		p.publish(998, &wire.BasicPublish{Exchange: []byte("amq.fanout"), RoutingKey: fmt.Append(nil, "key ", i)},
+			field.Properties{}, fmt.Sprint(i))
 		expect[wire.BasicAck](p, 998)
 	}
 	p.send(0, &wire.ConnectionClose{})
@@ -74,12 +75,14 @@ func TestTopicOfSeveralPartitions(t *testing.T) {
 				var last uint64
 				for range min(most, n-len(seen)) {
 					tag, body := p.take(1)
-					if last = tag; seen[body] {
+					last = tag
+					if seen[body] {
 						t.Fatalf("%s comes again", body)
 					}
 					seen[body] = true
 				}
-				if p.sync(1); len(seen) < n {
+				p.sync(1)
+				if len(seen) < n {
 					p.quiet() // the prefetch count is used up
 				}
 				p.send(1, &wire.BasicAck{DeliveryTag: last, Multiple: true})
@@ -197,7 +200,9 @@ func TestTopicGrows(t *testing.T) {
 	p.consume(1, "events", nil)
 	b := p.server.Options().Broker
 	done := make(chan error, 1)
-	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
+	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []metadata.TopicResult) {
+		done <- r[0].Err
+	})
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,8 @@ func (s *Server) Trace(vhost string, on bool) {
 				next[v] = struct{}{}
 			}
 		}
-		if delete(next, vhost); on {
+		delete(next, vhost)
+		if on {
 			next[vhost] = struct{}{}
 		}
 		now := &next
@@ -122,7 +123,8 @@ func (ch *Channel) trace(key string, headers field.Table, body []byte) {
 	var c message.Converter
 	r := c.ToRecord(&message.Message{Exchange: []byte(traceExchange), Key: []byte(key), Properties: p.AppendTo(nil), Body: body}, &p, ch.now())
 	if to.Selection != nil {
-		if to.Queues, err = ch.server.opts.Broker.SNS.Unwrapped(to.Selection, &r); err != nil || len(to.Queues) == 0 {
+		to.Queues, err = ch.server.opts.Broker.SNS.Unwrapped(to.Selection, &r)
+		if err != nil || len(to.Queues) == 0 {
 			return
 		}
 	}

@@ -53,12 +53,17 @@ func TestAnAbandonedExecIsLeftToAFinisher(t *testing.T) {
 
 			var s *session
 			var now time.Duration
-			server := New(Options{Broker: b, Access: b, Logger: slog.New(slog.DiscardHandler), Clock: scriptedClock{clock.System(), func() time.Duration {
-				if s != nil && c.heldUp && s.multi.running && s.answering.name == "xack" {
-					now = shard.AbandonDelay
-				}
-				return now
-			}}})
+			server := New(Options{
+				Broker: b,
+				Access: b,
+				Logger: slog.New(slog.DiscardHandler),
+				Clock: scriptedClock{clock.System(), func() time.Duration {
+					if s != nil && c.heldUp && s.multi.running && s.answering.name == "xack" {
+						now = shard.AbandonDelay
+					}
+					return now
+				}},
+			})
 			server.inCluster = func() bool { return c.cluster }
 			s = newSession(server, fakePeer{closed: c.closed}, access.Principal{})
 			memory := server.opts.Budget.Open("client", nil, func() {})

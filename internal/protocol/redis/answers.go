@@ -85,7 +85,8 @@ func (a *answers) wait(c clock.Clock, help func()) {
 	if a.under.Load() == 1 {
 		return
 	}
-	if a.suspended = a.polled(); !a.suspended {
+	a.suspended = a.polled()
+	if !a.suspended {
 		help()
 	}
 	if a.under.Add(-1) > 0 {

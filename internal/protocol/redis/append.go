@@ -61,7 +61,8 @@ func (s *session) add(st *stream, x *adds) {
 	r := s.packer.Pack(fields)
 	r.Timestamp = s.streak.began.UnixMilli()
 	a := s.openBatch(st)
-	if a != nil && (alone || x.trim != a.retry.trim || x.dontMake != a.retry.dontMake || a.builder.Size()+entrySize(&r, fields) > st.largest()) {
+	if a != nil &&
+		(alone || x.trim != a.retry.trim || x.dontMake != a.retry.dontMake || a.builder.Size()+entrySize(&r, fields) > st.largest()) {
 		s.send(a)
 		a = nil
 	}
@@ -121,7 +122,8 @@ func (s *session) send(a *adding) {
 		}
 	}
 	s.flying = append(s.flying, a)
-	if a.Batch, a.Err = a.builder.Batch(); a.Err == nil {
+	a.Batch, a.Err = a.builder.Batch()
+	if a.Err == nil {
 		s.proposeBatch(a)
 	}
 }
@@ -166,12 +168,14 @@ func (s *session) settle() {
 	s.wait(s.server.opts.Clock, s.help)
 	s.endWrite()
 	s.retryDeleted()
-	if s.server.keyLocks.Unshare(keys...); cap(keys) <= maxOpen {
+	s.server.keyLocks.Unshare(keys...)
+	if cap(keys) <= maxOpen {
 		s.sharedKeys = keys[:0]
 	}
 	s.confirmMessages()
 	for _, a := range s.flying {
-		if a.Err = s.multi.outcome(a.exec, a.Err); a.Err != nil || a.Base < 0 { // refused, or a repeat
+		a.Err = s.multi.outcome(a.exec, a.Err)
+		if a.Err != nil || a.Base < 0 { // refused, or a repeat
 			s.multi.read.discount(a.part, a.builder.Count())
 		}
 	}
@@ -183,7 +187,8 @@ func (s *session) settle() {
 		if errors.Is(a.Err, broker.ErrUnknownFate) {
 			continue // do not reuse the batch: the log may still write from its buffer
 		}
-		if a.Err = nil; cap(a.Batch) <= maxKeptBatch {
+		a.Err = nil
+		if cap(a.Batch) <= maxKeptBatch {
 			s.server.batches.Put(a)
 		}
 	}

@@ -88,7 +88,8 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 		if !w.missing {
 			routes = rights
 		}
-		if w.lineUp(s.rouse); !w.woken {
+		w.lineUp(s.rouse)
+		if !w.woken {
 			if !s.peer.flush() {
 				return
 			}

@@ -170,7 +170,8 @@ func (s *session) addsInFlight(st *stream) bool {
 func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]redisstream.Run, error) {
 	runs := make([]redisstream.Run, len(ids))
 	for i, want := range ids {
-		if runs[i] = (redisstream.Run{ID: want, Offset: -1, N: 1}); !locate {
+		runs[i] = redisstream.Run{ID: want, Offset: -1, N: 1}
+		if !locate {
 			continue
 		}
 		o, err := s.seek(st, want)

@@ -45,7 +45,8 @@ func (a *about) describe(now time.Time) string {
 	}
 	idle := max(now.UnixMilli()-a.at.Load(), 0) / 1000
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=0 sub=%d psub=%d ssub=%d multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=0 events=r cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s",
-		a.id, a.address, a.local, a.name, int64(now.Sub(a.since).Seconds()), idle, flags, counts[pubsub.Channel], counts[pubsub.Pattern], counts[pubsub.ShardChannel],
+		a.id, a.address, a.local, a.name, int64(now.Sub(a.since).Seconds()), idle, flags,
+		counts[pubsub.Channel], counts[pubsub.Pattern], counts[pubsub.ShardChannel],
 		queued, latest, user, version, a.lib, a.ver)
 }
 

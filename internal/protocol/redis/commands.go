@@ -98,7 +98,10 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 }
 
 // commands lists all commands by group.
-var commands = [...][]command{streamCommands, stringCommands, sortedSetCommands, genericCommands, pubsubCommands, transactionCommands, connectionCommands, serverCommands}
+var commands = [...][]command{
+	streamCommands, stringCommands, sortedSetCommands, genericCommands,
+	pubsubCommands, transactionCommands, connectionCommands, serverCommands,
+}
 
 var streamCommands = []command{
 	{name: "xack", arity: -4, run: xack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt | pollable, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
@@ -141,7 +144,17 @@ var genericCommands = []command{
 	{name: "flushdb", arity: -1, run: flush, cluster: access.Admin, flags: write | keyspace, group: "server", since: "1.0.0", summary: "Is FLUSHALL: there is one database."},
 	{name: "keys", arity: 2, run: keysCommand, flags: readonly | keyspace, group: "generic", since: "1.0.0", summary: "Returns the keys that match a pattern."},
 	{name: "object", arity: -2, group: "generic", since: "2.2.3", summary: "Tells how a key is kept.", subs: []command{
-		{name: "encoding", arity: 3, run: objectEncoding, keys: subKey, needs: access.Describe, flags: readonly, group: "generic", since: "2.2.3", summary: "Returns how a key is kept: a stream as a stream."},
+		{
+			name:    "encoding",
+			arity:   3,
+			run:     objectEncoding,
+			keys:    subKey,
+			needs:   access.Describe,
+			flags:   readonly,
+			group:   "generic",
+			since:   "2.2.3",
+			summary: "Returns how a key is kept: a stream as a stream.",
+		},
 	}},
 	{name: "randomkey", arity: 1, run: randomkey, flags: readonly | keyspace, group: "generic", since: "1.0.0", summary: "Returns some key."},
 	{name: "scan", arity: -2, run: scan, flags: readonly | keyspace, group: "generic", since: "2.8.0", summary: "Returns the keys little by little."},
@@ -237,12 +250,30 @@ var serverCommands = []command{
 		{name: "set", arity: -4, run: configSet, cluster: access.Admin, flags: admin, group: "server", since: "2.0.0", summary: "Changes settings of streams, on this node and until it stops."},
 	}},
 	{name: "function", arity: -2, group: "scripting", since: "7.0.0", summary: "Asks about functions.", subs: []command{
-		{name: "flush", arity: -2, run: scriptFlush, flags: prompt, group: "scripting", since: "7.0.0", summary: "Does nothing: there are no functions."},
+		{
+			name:    "flush",
+			arity:   -2,
+			run:     scriptFlush,
+			flags:   prompt,
+			group:   "scripting",
+			since:   "7.0.0",
+			summary: "Does nothing: there are no functions.",
+		},
 	}},
 	{name: "info", arity: -1, run: info, group: "server", since: "1.0.0", summary: "Describes the server."},
 	{name: "lastsave", arity: 1, run: lastsave, flags: fast, group: "server", since: "1.0.0", summary: "Returns the time: all that was acknowledged is saved."},
 	{name: "memory", arity: -2, group: "server", since: "4.0.0", summary: "Tells how much a key takes.", subs: []command{
-		{name: "usage", arity: -3, run: memoryUsage, keys: subKey, needs: access.Describe, flags: readonly, group: "server", since: "4.0.0", summary: "Returns the bytes that a stream takes on the disk, or a value in memory."},
+		{
+			name:    "usage",
+			arity:   -3,
+			run:     memoryUsage,
+			keys:    subKey,
+			needs:   access.Describe,
+			flags:   readonly,
+			group:   "server",
+			since:   "4.0.0",
+			summary: "Returns the bytes that a stream takes on the disk, or a value in memory.",
+		},
 	}},
 	{name: "module", arity: -2, group: "server", since: "4.0.0", summary: "Lists modules.", subs: []command{
 		{name: "list", arity: 2, run: moduleList, flags: prompt, group: "server", since: "4.0.0", summary: "Returns none."},

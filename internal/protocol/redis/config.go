@@ -57,7 +57,8 @@ func (t *tuning) parameters() []parameter {
 func configGet(s *session, args [][]byte) {
 	all, wanted, size := s.server.tuning.parameters(), map[string]bool{}, 0
 	for _, text := range args[2:] {
-		if size += len(text); size > maxPattern { // the patterns count as one
+		size += len(text)
+		if size > maxPattern { // the patterns count as one
 			s.Error(errLongPattern)
 			return
 		}
@@ -69,7 +70,8 @@ func configGet(s *session, args [][]byte) {
 	found := slices.DeleteFunc(all, func(p parameter) bool { return !wanted[p.name] })
 	s.Map(len(found))
 	for _, p := range found {
-		if s.String(p.name); p.number != nil {
+		s.String(p.name)
+		if p.number != nil {
 			s.String(strconv.FormatInt(p.number.Load(), 10))
 		} else {
 			s.String(p.fixed)

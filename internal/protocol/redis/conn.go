@@ -67,7 +67,8 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	})
 	c.input, c.session.memory = c.memory.Requests.NewReservation(), c.memory.Answers.NewReservation()
 	c.session.broken = c.broken
-	c.memory.Answers.CloseIfGone(func() bool { return listen.HungUp(nc) }) // close a disconnected client that waits for memory, as Redis drops a blocked one
+	// Close a disconnected client that waits for memory, as Redis drops a blocked one.
+	c.memory.Answers.CloseIfGone(func() bool { return listen.HungUp(nc) })
 	c.resume = func() { signal(c.room) }
 	c.socket = listen.NewSocket(nc)
 	flusher := s.flushers.Assign()
@@ -157,7 +158,8 @@ func (c *conn) pipeline() error {
 	defer s.releaseOutput()
 	for commands := 1; !s.over; commands++ {
 		if last := s.streak.command; last == nil || last.has(anybody) { // only a command allowed before login can change the login state
-			if c.parser.Limits = (resp.Limits{Args: maxArgs, Bulk: maxBulk}); !s.known() {
+			c.parser.Limits = resp.Limits{Args: maxArgs, Bulk: maxBulk}
+			if !s.known() {
 				c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
 			}
 		}
@@ -171,7 +173,8 @@ func (c *conn) pipeline() error {
 		if n == 0 {
 			break
 		}
-		if c.start, c.due = c.start+n, 0; commands > maxPolledCommands {
+		c.start, c.due = c.start+n, 0
+		if commands > maxPolledCommands {
 			s.leavePoller()
 		}
 		if len(args) > 0 {
@@ -235,10 +238,12 @@ func (c *conn) writeAll(b []byte) error {
 	for len(b) > 0 { // each chunk gets its own write deadline
 		c.memory.Answers.BeginTransfer()
 		n, err := c.nc.Write(b[:min(len(b), mostRead)])
-		if c.memory.Answers.EndTransfer(n); err != nil {
+		c.memory.Answers.EndTransfer(n)
+		if err != nil {
 			return err
 		}
-		if b = b[n:]; len(b) > 0 {
+		b = b[n:]
+		if len(b) > 0 {
 			c.slow = time.Now().Add(writeTimeout)
 			if err := c.nc.SetWriteDeadline(c.slow); err != nil {
 				return err
@@ -261,11 +266,13 @@ func (c *conn) kept(usual int) int {
 // pause waits while the broker applies back-pressure, if the connection has just added entries.
 func (c *conn) pause() error {
 	wrote := c.session.wrote
-	if c.session.wrote = false; !wrote || c.session.server.opts.Broker.Accepting(c.resume) {
+	c.session.wrote = false
+	if !wrote || c.session.server.opts.Broker.Accepting(c.resume) {
 		return nil
 	}
 	c.session.leavePoller()
-	if clock.Receive(c.session.server.opts.Clock, c.room); c.drained.Load() {
+	clock.Receive(c.session.server.opts.Clock, c.room)
+	if c.drained.Load() {
 		return errDraining
 	}
 	return nil
@@ -396,7 +403,8 @@ func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 			}
 		case c.run.MayLend():
 			left := c.run.Lend(over, s.wake, nil)
-			if c.keep(left); len(left) == 0 && !s.roused.Load() && !isClosed(over) && c.probe() != nil {
+			c.keep(left)
+			if len(left) == 0 && !s.roused.Load() && !isClosed(over) && c.probe() != nil {
 				return false
 			}
 		case !c.listen(over):

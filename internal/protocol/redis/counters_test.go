@@ -57,7 +57,8 @@ func TestNoIncrementIsLost(t *testing.T) {
 	}
 	stop.Store(true)
 	counting.Wait()
-	if take(); taken != sent.Load() {
+	take()
+	if taken != sent.Load() {
 		t.Errorf("%d increments have added up to %d", sent.Load(), taken)
 	}
 }
@@ -109,7 +110,8 @@ func (c *client) doAll(commands ...string) {
 func TestWatchSeesAnIncrementDuringExec(t *testing.T) {
 	for _, write := range []string{"SET n 2", "INCR n", "PSETEX n 100000 2"} {
 		got, c := interleave(t, []string{"INCR n", "WATCH n"}, []string{write, "SET after 1"}, "n", "INCRBY n 10")
-		if got += " " + c.do("MGET", "n", "after"); got != "*-1 *2 $2 11 $-1" {
+		got += " " + c.do("MGET", "n", "after")
+		if got != "*-1 *2 $2 11 $-1" {
 			t.Errorf("%s: EXEC and MGET give %s", write, got)
 		}
 	}
@@ -117,7 +119,8 @@ func TestWatchSeesAnIncrementDuringExec(t *testing.T) {
 
 // These are the transactions with which arq asks for a job's result, and stores it.
 func TestReadsOfATransactionSeeOneMoment(t *testing.T) {
-	got, _ := interleave(t, []string{"ZADD queue 1 job"}, []string{"GET result", "ZSCORE queue job"}, "queue", "SET result 42", "ZREM queue job")
+	got, _ := interleave(t, []string{"ZADD queue 1 job"},
+		[]string{"GET result", "ZSCORE queue job"}, "queue", "SET result 42", "ZREM queue job")
 	if got != "*2 $2 42 $-1" {
 		t.Errorf("EXEC gives %s", got)
 	}

@@ -79,7 +79,8 @@ func (s *session) extendGaps(st *stream, e *shard.EntryCount, stable record.Offs
 // offsets, so a group's lag is counted in the log instead.
 func recount(st *stream, x *streamInfo) error {
 	e, err := st.part.CountEntries(shard.CountRequest{}, nil)
-	if x.compacted = st.compacted(&e); err != nil || !e.Transactional {
+	x.compacted = st.compacted(&e)
+	if err != nil || !e.Transactional {
 		return err
 	}
 	next, err := nextOffsets(st, x.groups, e.End)

@@ -91,7 +91,8 @@ func (s *session) trimCompacted(st *stream, c *redisstream.Shorten) {
 		return
 	}
 	n, err := s.trimAndCount(st, c)
-	if s.multi.noteFailure(err); !s.failed(err) {
+	s.multi.noteFailure(err)
+	if !s.failed(err) {
 		s.Int(n)
 	}
 }

@@ -74,7 +74,8 @@ func TestCompactedRecordsAreNotEntries(t *testing.T) {
 func TestTrimOfACompactedStreamRepliesWithItsEntries(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
-	p := createTopic(t, b, "s", 1, metadata.Config{Name: "cleanup.policy", Value: "compact,delete"}, metadata.Config{Name: "retention.ms", Value: "-1"}).Partitions[0]
+	p := createTopic(t, b, "s", 1, metadata.Config{Name: "cleanup.policy", Value: "compact,delete"},
+		metadata.Config{Name: "retention.ms", Value: "-1"}).Partitions[0]
 	address, _ := serveOver(t, b, b)
 	c := dial(t, address)
 	for _, v := range []string{"a", "b", "c", "d", "e", "f", "g"} {

@@ -141,7 +141,8 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 // The consumer of a moved message may schedule it again before the transaction has ended.
 func TestAMemberThatIsPutBackDuringItsMoveStays(t *testing.T) {
 	got, c := interleave(t, []string{"ZADD due 1 job"}, []string{"ZREM due job", "XADD out 1-1 a job", "ZCARD last"}, "last", "ZADD due 1 job")
-	if got += " " + c.do("ZCARD", "due"); got != "*3 :1 $3 1-1 :0 :1" {
+	got += " " + c.do("ZCARD", "due")
+	if got != "*3 :1 $3 1-1 :0 :1" {
 		t.Errorf("EXEC and ZCARD give %s", got)
 	}
 }

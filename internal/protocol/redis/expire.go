@@ -42,7 +42,12 @@ func (s *session) expire(args [][]byte, base, unit int64) {
 	}
 }
 
-var conditions = map[string]redisstream.Condition{"nx": redisstream.IfNone, "xx": redisstream.IfSome, "gt": redisstream.IfLater, "lt": redisstream.IfSooner}
+var conditions = map[string]redisstream.Condition{
+	"nx": redisstream.IfNone,
+	"xx": redisstream.IfSome,
+	"gt": redisstream.IfLater,
+	"lt": redisstream.IfSooner,
+}
 
 func parseCondition(args [][]byte) (when redisstream.Condition, refused string) {
 	for _, arg := range args {
@@ -74,7 +79,8 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Cond
 	case is.isValue(), is == nothing:
 		n := int64(0)
 		if !s.failed(s.change(key, keepsValue, func(was *item.Item) (*item.Put, bool) {
-			if n = 0; was == nil || !when.Holds(was.Ends, at) {
+			n = 0
+			if was == nil || !when.Holds(was.Ends, at) {
 				return nil, false
 			}
 			n = 1
@@ -135,7 +141,8 @@ func (s *session) expiry(key []byte) (at record.LogTime, found bool, err error) 
 	if err != nil {
 		return 0, false, err
 	}
-	if st, is = holderOfTTL(st, is); is != isStream {
+	st, is = holderOfTTL(st, is)
+	if is != isStream {
 		i, err := s.value(key)
 		if i != nil {
 			return i.Ends, true, nil

@@ -112,7 +112,8 @@ func (s *session) refresh(c *command, args [][]byte) error {
 	// A transaction is admitted as a whole, by its EXEC, unless it is held up halfway.
 	if s.multi.running {
 		previous := s.multi.started
-		if s.multi.started = s.server.opts.Clock.Mono(); s.multi.started-previous >= shard.AbandonDelay && s.client() != nil {
+		s.multi.started = s.server.opts.Clock.Mono()
+		if s.multi.started-previous >= shard.AbandonDelay && s.client() != nil {
 			s.checkAbandoned()
 		}
 	}

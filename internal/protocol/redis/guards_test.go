@@ -25,7 +25,10 @@ func TestLongNames(t *testing.T) {
 		"XGROUP CREATE s ? 0", "XGROUP DESTROY s ?", "XGROUP CREATECONSUMER s g ?", "XREADGROUP GROUP g ? STREAMS s >",
 		"XCLAIM s g ? 0 1", "XAUTOCLAIM s g ? 0 0", "XACKDEL s ? IDS 1 1",
 	} {
-		c.expect("-ERR "+redisstream.ErrName.Error(), strings.Fields(strings.ReplaceAll(line, "?", strings.Repeat("x", redisstream.MaxNameLen+1)))...)
+		c.expect(
+			"-ERR "+redisstream.ErrName.Error(),
+			strings.Fields(strings.ReplaceAll(line, "?", strings.Repeat("x", redisstream.MaxNameLen+1)))...,
+		)
 	}
 	c.expect("*1 *2 $1 s *1 *2 $3 1-0 *2 $1 a $1 b", "XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
 }
@@ -107,7 +110,11 @@ func TestStatistics(t *testing.T) {
 		c.do(strings.Fields(line)...)
 	}
 	got := c.do("INFO", "all")
-	for _, want := range []string{`cmdstat_xadd:calls=2,.*,rejected_calls=1,failed_calls=1\r`, `errorstat_ERR:count=2\r`, `total_error_replies:3\r`} {
+	for _, want := range []string{
+		`cmdstat_xadd:calls=2,.*,rejected_calls=1,failed_calls=1\r`,
+		`errorstat_ERR:count=2\r`,
+		`total_error_replies:3\r`,
+	} {
 		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("no %s in %s", want, got)
 		}
@@ -137,7 +144,8 @@ func TestRefusedAppendKeepsTheAck(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	made := make(chan error, 1)
-	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "out", Partitions: 1, Replication: -1}},
+		false, func(r []metadata.TopicResult) { made <- r[0].Err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}

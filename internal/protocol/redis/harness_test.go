@@ -226,7 +226,8 @@ func plain(command, lines []string) []string {
 		if slices.Contains(command, "CLAIM") && strings.HasPrefix(l, ":") && i+1 < len(out) && strings.HasPrefix(out[i+1], ":") {
 			out[i] = ":<time>"
 		}
-		if len(command) > 0 && strings.EqualFold(command[0], "xpending") && l == "*4" && i+5 < len(out) && out[i+1][0] == '$' && len(command) > 3 && out[i+5] != ":-1" {
+		if len(command) > 0 && strings.EqualFold(command[0], "xpending") && l == "*4" &&
+			i+5 < len(out) && out[i+1][0] == '$' && len(command) > 3 && out[i+5] != ":-1" {
 			out[i+5] = ":<time>"
 		}
 	}

@@ -114,7 +114,8 @@ func (s *session) login(user, password string) bool {
 		if authenticated { // clients recognize a failed login by the start of the reply
 			text += " The password is correct, but the user is disabled until it has permissions in the vhost /: grant some with 'polylog permission set'."
 		}
-		if s.failLogin(user); !s.failed(err) {
+		s.failLogin(user)
+		if !s.failed(err) {
 			s.Error(text)
 		}
 		return false
@@ -143,7 +144,8 @@ func ping(s *session, args [][]byte) {
 		s.arity("ping")
 	case s.subscribedMode():
 		s.Array(2)
-		if s.String("pong"); len(args) == 2 {
+		s.String("pong")
+		if len(args) == 2 {
 			s.Bulk(args[1])
 		} else {
 			s.String("")

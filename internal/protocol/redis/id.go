@@ -80,7 +80,8 @@ func parsePart(b []byte) (uint64, bool) {
 	if len(digits) == 0 {
 		return 0, false
 	}
-	if digits = bytes.TrimLeft(digits, "0"); len(digits) == 0 {
+	digits = bytes.TrimLeft(digits, "0")
+	if len(digits) == 0 {
 		return 0, true
 	}
 	v, ok := resp.Uint(digits)
@@ -104,7 +105,8 @@ func parseBound(b []byte, last bool) (i id, ok, empty bool) {
 	case string(b) == "+" && !open:
 		return mostID, true, false
 	}
-	if i, ok = parseID(b, missing); !ok || !open {
+	i, ok = parseID(b, missing)
+	if !ok || !open {
 		return i, ok && string(b) != "-" && string(b) != "+", false
 	}
 	if last {
@@ -129,7 +131,8 @@ func parseIDs(args [][]byte) (ids []id, refused string) {
 	ids = make([]id, len(args))
 	for i, a := range args {
 		var ok bool
-		if ids[i], ok = strictID(a); !ok {
+		ids[i], ok = strictID(a)
+		if !ok {
 			return nil, errID
 		}
 	}

@@ -88,7 +88,8 @@ func parseWindow(w *redisstream.Window, args [][]byte) (refused string) {
 		case *to != 0:
 			return "ERR " + name + " specified multiple times"
 		}
-		if *to, refused = parseBetween(pair[1], 1, most, fmt.Sprintf("ERR %s must be between 1 and %d %s", name, most, unit)); refused != "" {
+		*to, refused = parseBetween(pair[1], 1, most, fmt.Sprintf("ERR %s must be between 1 and %d %s", name, most, unit))
+		if refused != "" {
 			return refused
 		}
 	}
@@ -112,7 +113,8 @@ func xidmprecord(s *session, args [][]byte) {
 		s.Error("ERR No such message in stream")
 	default:
 		a := adds{names: args[2:4]}
-		if _, err := propose[any](s, st, &redisstream.Record{In: in(st, nil), Message: a.message(), ID: entry[0].ID}); errors.Is(err, redisstream.ErrExists) {
+		_, err := propose[any](s, st, &redisstream.Record{In: in(st, nil), Message: a.message(), ID: entry[0].ID})
+		if errors.Is(err, redisstream.ErrExists) {
 			s.Error("ERR IID already exists for this producer with a different stream ID")
 		} else if !s.failed(err) {
 			s.ok()

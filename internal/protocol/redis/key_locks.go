@@ -107,7 +107,8 @@ func (s *session) runExclusively(c *command, args [][]byte, keys []keylocks.Key)
 
 // runAsTransaction runs a command with several steps outside MULTI.
 func (s *session) runAsTransaction(q queued, l *transactionLocks) {
-	if s.settle(); s.server.inCluster() && s.failed(s.admit()) {
+	s.settle()
+	if s.server.inCluster() && s.failed(s.admit()) {
 		return
 	}
 	watched, queue := s.multi.watched, []queued{q}
@@ -151,7 +152,8 @@ func (s *session) share(keys ...keylocks.Key) error {
 func (s *session) awaitKeys(lock, unlock func()) error {
 	s.leavePoller()
 	// The holder may wait for this session's shared keys, or for the memory of its replies.
-	if s.settle(); s.mayWriteInPieces() && !s.peer.flush() {
+	s.settle()
+	if s.mayWriteInPieces() && !s.peer.flush() {
 		return broker.ErrAbandoned
 	}
 	clock := s.server.opts.Clock
@@ -219,7 +221,8 @@ func (s *session) planLocks(t *transaction) *transactionLocks {
 		}
 		wrote = wrote || lastWrite(t.queue[at:at+n]) >= 0
 	}
-	switch l.shared = slices.Compact(l.shared); {
+	l.shared = slices.Compact(l.shared)
+	switch {
 	case len(uses) == 0:
 	case len(uses) == 1 && !exclusive && !slices.Contains(l.shared, uses[0].key):
 		l.shared = append(l.shared, uses[0].key)

@@ -238,7 +238,8 @@ func (x *scanning) parse(args [][]byte) (refused string) {
 		switch arg := args[i+1]; {
 		case is(args[i], "count"):
 			var ok bool
-			if x.count, ok = resp.Int(arg); !ok {
+			x.count, ok = resp.Int(arg)
+			if !ok {
 				return errInteger
 			}
 			if x.count < 1 {
@@ -283,7 +284,8 @@ func scan(s *session, args [][]byte) {
 			next = k.place
 			break
 		}
-		if last = k.place; !s.mayDescribe(k.name) {
+		last = k.place
+		if !s.mayDescribe(k.name) {
 			hidden++
 			continue
 		}

@@ -25,7 +25,8 @@ func (c *counting) Authorize(_ access.Principal, a access.Action, r access.Resou
 	if a != access.Describe || r.Type != access.Topic {
 		return nil
 	}
-	if c.judged.Add(1); c.restricted && strings.HasPrefix(r.Name, "x") {
+	c.judged.Add(1)
+	if c.restricted && strings.HasPrefix(r.Name, "x") {
 		return access.ErrDenied
 	}
 	return nil
@@ -80,7 +81,8 @@ func TestKeyspaceCost(t *testing.T) {
 			}
 			cursor = lines[2]
 		}
-		if slices.Sort(seen); len(seen) != x.keys || len(slices.Compact(seen)) != x.keys {
+		slices.Sort(seen)
+		if len(seen) != x.keys || len(slices.Compact(seen)) != x.keys {
 			t.Errorf("restricted %t: SCAN returned %d keys, want %d distinct ones", x.by.restricted, len(seen), x.keys)
 		}
 		c.do("XADD", "new", "*", "a", "b")
@@ -103,7 +105,8 @@ func TestValuesAreListedInOrder(t *testing.T) {
 	for i := range 300 {
 		name := fmt.Sprint("v", i)
 		c.do("SET", name, "1")
-		if c.do("SET", name, "2"); i%3 == 0 {
+		c.do("SET", name, "2")
+		if i%3 == 0 {
 			c.do("DEL", name)
 			continue
 		}
@@ -119,7 +122,8 @@ func TestValuesAreListedInOrder(t *testing.T) {
 		cursor = lines[2]
 	}
 	slices.Sort(want)
-	if slices.Sort(seen); !slices.Equal(seen, want) {
+	slices.Sort(seen)
+	if !slices.Equal(seen, want) {
 		t.Errorf("SCAN returned %v", seen)
 	}
 	by.judged.Store(0)
@@ -127,7 +131,8 @@ func TestValuesAreListedInOrder(t *testing.T) {
 	for range 100 {
 		c.send("RANDOMKEY")
 		name := c.answer()[1]
-		if random[name] = true; !slices.Contains(want, name) {
+		random[name] = true
+		if !slices.Contains(want, name) {
 			t.Fatalf("RANDOMKEY returned %q", name)
 		}
 	}

@@ -176,7 +176,8 @@ func TestAReplyInPiecesEndsWithNullsIfTheStreamIsDeleted(t *testing.T) {
 	fillStream(other)
 	got := replyAcross(t, reader, "XRANGE s - +", func() { other.do("DEL", "s") })
 	// The shard may delete the entries only after DEL has been answered.
-	if entries, nulls := strings.Count(got, "#")/100_000, strings.Count(got, "*-1\r\n"); !strings.HasPrefix(got, "*30\r\n") || entries+nulls != 30 {
+	entries, nulls := strings.Count(got, "#")/100_000, strings.Count(got, "*-1\r\n")
+	if !strings.HasPrefix(got, "*30\r\n") || entries+nulls != 30 {
 		t.Errorf("%d entries and %d nulls in %.20q", entries, nulls, got)
 	}
 }

@@ -102,7 +102,8 @@ func (s *session) stateOf(key []byte) (state, error) {
 	st, is, err := s.find(key)
 	if is.isValue() && err == nil {
 		var i *item.Item
-		if i, err = s.value(key); i != nil {
+		i, err = s.value(key)
+		if i != nil {
 			return state{version: i.Version, revision: i.Set.Revision}, nil
 		}
 	}
@@ -142,7 +143,8 @@ func (s *session) enqueue(c *command, args [][]byte) {
 	}
 	q, text := queued{command: c, args: make([][]byte, len(args))}, make([]byte, 0, length)
 	for i, a := range args {
-		if text = append(text, a...); a != nil {
+		text = append(text, a...)
+		if a != nil {
 			q.args[i] = text[len(text)-len(a) : len(text) : len(text)]
 		}
 	}
@@ -219,7 +221,8 @@ func (s *session) abortTransaction(refused string) {
 // the keys that the remaining commands do not use.
 func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
 	mark := len(s.B)
-	if s.Array(len(queue)); !s.runCommands(queue, locks) { // lockWatchers has left no gaps before mark
+	s.Array(len(queue))
+	if !s.runCommands(queue, locks) { // lockWatchers has left no gaps before mark
 		s.B = s.B[:mark]
 		s.NullArray()
 	}
@@ -237,7 +240,8 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 		if t.steps.delay == nil { // or else a finisher needs them
 			locks.releaseBefore(at)
 		}
-		if n = s.overlapStrings(queue[at:]); n > 0 {
+		n = s.overlapStrings(queue[at:])
+		if n > 0 {
 			continue
 		}
 		n, t.writesLater = max(setCommandsAt(queue[at:]), 1), at <= last
@@ -247,7 +251,8 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 		} else {
 			s.run(queue[at].command, queue[at].args)
 		}
-		if t.guard = nil; t.conflict {
+		t.guard = nil
+		if t.conflict {
 			break
 		}
 		if q := queue[at]; len(t.read.strings) > 0 && lastWrite(queue[at:at+n]) >= 0 {
@@ -338,21 +343,23 @@ func (s *session) lockWatchers() (unlock func(), err error) {
 	b, key := s.server.opts.Broker, item.Key{Tenant: s.tenant, Table: itemTable + " locks", Name: "watch"}
 	var held *item.Item
 	unlock = func() {
-		if s.settle(); held != nil {
+		s.settle()
+		if held != nil {
 			b.Items.PutItem(shard.NoClient, &item.Put{Key: key, Was: held.Version, Delete: true}, true, func(*item.Item, error) {})
 		}
 		s.server.watchers.Unlock()
 	}
 	for b.Replicated(record.MetadataShard) && held == nil {
 		err := s.await(func(done func(error)) {
-			b.Items.ForceItem(s.client(), &item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
-				if errors.Is(err, item.ErrChanged) {
-					s.server.opts.Clock.AfterFunc(watchRetry, func() { done(nil) })
-					return
-				}
-				held = i
-				done(err)
-			})
+			b.Items.ForceItem(s.client(), &item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())},
+				true, func(i *item.Item, err error) {
+					if errors.Is(err, item.ErrChanged) {
+						s.server.opts.Clock.AfterFunc(watchRetry, func() { done(nil) })
+						return
+					}
+					held = i
+					done(err)
+				})
 		})
 		if err != nil {
 			unlock()

@@ -98,7 +98,8 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 			text = s.entryRefusal(q, checked, waited)
 		case c.group == stringGroup:
 			key, value := s.itemKey(q.args[1]), q.storedValue()
-			if sizes = append(sizes, items.ValueSize{Key: key, Size: item.SizeOf(key, value)}); !fitsItem(q.args[1], value) {
+			sizes = append(sizes, items.ValueSize{Key: key, Size: item.SizeOf(key, value)})
+			if !fitsItem(q.args[1], value) {
 				text = errStringSize
 			}
 		}
@@ -137,7 +138,8 @@ func (s *session) lacksFurtherRight(q queued) bool {
 	case c.has(overriding) && !c.onlyForStreams():
 		return lacksFor(access.Delete, isStream, isSortedSet)
 	case c.group == stringGroup:
-		return c.name == "set" && has(3, "get") && lacks(access.Consume) || c.name != "setnx" && !has(3, "nx") && lacksFor(access.Delete, isSortedSet)
+		return c.name == "set" && has(3, "get") && lacks(access.Consume) ||
+			c.name != "setnx" && !has(3, "nx") && lacksFor(access.Delete, isSortedSet)
 	}
 	return false
 }

@@ -133,7 +133,8 @@ func (s *session) finishIntent(t *intents.Transaction, x *storedIntent) error {
 	f := s.finishing
 	s.OnError = s.haltIfDenied
 	s.multi.steps, s.multi.admitted = steps{enabled: true, exec: 1, count: all[len(all)-1].step + 1, sender: t}, true
-	if s.runCommands(queue, nil); f.delay != nil {
+	s.runCommands(queue, nil)
+	if f.delay != nil {
 		return f.delay
 	}
 	if f.halted {
@@ -157,7 +158,8 @@ func (s *session) haltIfDenied(text string) {
 func (s *session) remainingSteps(t *intents.Transaction, x *storedIntent, all []queued) (queue []queued, err error) {
 	done, chosen := map[string][]*command{}, map[uint32]bool{}
 	for i, q := range all {
-		if chosen[q.step] = x.steps[i].chosen; t.Has(q.step) {
+		chosen[q.step] = x.steps[i].chosen
+		if t.Has(q.step) {
 			done[string(q.key())] = append(done[string(q.key())], q.command)
 		} else if !chosen[q.step] || len(q.args) > 2 {
 			queue = append(queue, q)
@@ -197,7 +199,8 @@ func (s *session) restoreValueReads(bounds []valueBound) (changed map[string]boo
 		if err != nil {
 			return nil, err
 		}
-		switch s.multi.read.strings[string(b.key)] = b.was; {
+		s.multi.read.strings[string(b.key)] = b.was
+		switch {
 		case !s.isAsRead(b.was, i):
 			changed[string(b.key)] = false
 		case i != nil && i.Set.Revision != b.revision:
@@ -218,7 +221,8 @@ func (s *session) restoreStreamRead(b streamBound, done []*command) error {
 	}
 	err := s.refreshKey(b.key)
 	st, is, failure := s.find(b.key)
-	switch err = cmp.Or(err, failure); {
+	err = cmp.Or(err, failure)
+	switch {
 	case err != nil:
 		return err
 	case is != isStream:

@@ -27,7 +27,8 @@ func crashesOf(t *testing.T, commands string) (crashes []*vfs.MemFS, contents fu
 	t.Cleanup(end)
 	address, _ := serveOver(t, b, b)
 	c := dial(t, address)
-	c.doAll("SET value old", "SET n 5", "ZADD due 1 a 2 b 3 c", "XADD in 1-1 a old", "XGROUP CREATE in g 0", "XREADGROUP GROUP g c STREAMS in >")
+	c.doAll("SET value old", "SET n 5", "ZADD due 1 a 2 b 3 c", "XADD in 1-1 a old",
+		"XGROUP CREATE in g 0", "XREADGROUP GROUP g c STREAMS in >")
 	out := strings.NewReplacer("OUT", streamInAnotherShard(b, c))
 	contents = func(c *client) (all string) {
 		for _, read := range []string{

@@ -139,7 +139,9 @@ func (s *session) intentAfter(done intent.Progress) ([]byte, error) {
 	all := singleSteps(s.multi.steps.queue)
 	remaining := slices.DeleteFunc(append(make([]queued, 0, 8), all...), func(q queued) bool { return done.Has(q.step) })
 	values := stepsByKey(all, remaining, (*command).replacesValue)
-	streams := stepsByKey(all, remaining, func(c *command) bool { return c.emptiesStream() || c.name == "xadd" && len(s.multi.read.streams) > 0 })
+	streams := stepsByKey(all, remaining, func(c *command) bool {
+		return c.emptiesStream() || c.name == "xadd" && len(s.multi.read.streams) > 0
+	})
 	chosen, err := s.boundValues(x, values, done)
 	if err != nil {
 		return nil, err
@@ -229,7 +231,8 @@ func (s *session) boundStream(key []byte) (streamBound, error) {
 	b := streamBound{key: key}
 	st, is, err := s.find(key)
 	if err == nil && !is.isValue() && (is != isStream || s.multi.read.stream(st.part, key) == nil) {
-		if err = s.refreshKey(key); err == nil {
+		err = s.refreshKey(key)
+		if err == nil {
 			st, is, err = s.find(key)
 		}
 	}

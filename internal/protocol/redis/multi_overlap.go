@@ -33,7 +33,8 @@ func (s *session) overlapStrings(queue []queued) (n int) {
 		return 0
 	}
 	t.steps.enter(queue[:1])
-	if s.settle(); !t.steps.begun() || t.halted || s.abandoned {
+	s.settle()
+	if !t.steps.begun() || t.halted || s.abandoned {
 		return 0
 	}
 	for n < min(len(queue), overlapWindow) && queue[n].overlaps() {

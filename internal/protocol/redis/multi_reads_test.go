@@ -47,7 +47,8 @@ func TestATransactionRemovesOnlyWhatItHasRead(t *testing.T) {
 			}
 			short := strings.NewReplacer("*2 $3 ", "", " *2 $1 a $1 b", "", "-"+errorText(errChangedSinceRead), changed)
 			exec, client := interleave(t, setup, strings.Split(c.first+";EXISTS at;"+c.second, ";"), "at", c.meanwhile)
-			if _, exec, _ = strings.Cut(exec, " "); c.exec != "" && short.Replace(exec) != c.exec {
+			_, exec, _ = strings.Cut(exec, " ")
+			if c.exec != "" && short.Replace(exec) != c.exec {
 				t.Errorf("EXEC gives %q, want %q", short.Replace(exec), c.exec)
 			}
 			if got := short.Replace(client.do(strings.Fields(c.check)...)); got != c.want {

@@ -27,7 +27,8 @@ func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 				deleted[s.itemKey(key)] = true
 			}
 		}
-		if appends = appends || q.command.name == "xadd"; q.command.onSet == nil {
+		appends = appends || q.command.name == "xadd"
+		if q.command.onSet == nil {
 			continue
 		}
 		if c := q.command.onSet(q.args); c.refused == "" && writesSet(c.Operation) {
@@ -91,7 +92,8 @@ func (s *session) checkEntry(st *stream, fields [][]byte) error {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(st.part.MirrorRefusal(), settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
+	err = cmp.Or(st.part.MirrorRefusal(), settings.CheckSize(len(batch)),
+		st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
 	if err == nil {
 		st.accepting = settings
 	}

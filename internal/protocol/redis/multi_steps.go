@@ -131,7 +131,8 @@ func (s *session) clientFor(p intent.Progress) (shard.Client, error) {
 		return s.client(), nil
 	}
 	remaining, err := s.intentAfter(p)
-	if s.multi.noteFailure(err); err != nil {
+	s.multi.noteFailure(err)
+	if err != nil {
 		return nil, err
 	}
 	if x.sender == nil {
@@ -149,23 +150,27 @@ func (s *session) commitSteps(refusal error) {
 		first := slices.IndexFunc(bundles, func(b *shard.Bundle) bool { return b.Shard() == x.gathered[i].shard })
 		bundles[0], bundles[first] = bundles[first], bundles[0]
 	}
-	if t.bundles = nil; refusal == nil && t.halted {
+	t.bundles = nil
+	if refusal == nil && t.halted {
 		refusal = errSkipped
 	}
 	for ; len(bundles) > 1 && refusal == nil && !x.begun(); bundles = bundles[1:] {
 		b := bundles[0]
-		if refusal = s.prepareBundle(b, nil); refusal == nil {
+		refusal = s.prepareBundle(b, nil)
+		if refusal == nil {
 			refusal = s.awaitStep(b.Commit)
 			x.gathered = slices.DeleteFunc(x.gathered, func(g gatheredStep) bool { return g.shard == b.Shard() })
 		}
 	}
 	prepared := bundles[:0]
 	for _, b := range bundles {
-		if refusal = s.prepareBundle(b, refusal); refusal == nil {
+		refusal = s.prepareBundle(b, refusal)
+		if refusal == nil {
 			prepared = append(prepared, b)
 		}
 	}
-	if x.gathered = x.gathered[:0]; len(prepared) == 0 {
+	x.gathered = x.gathered[:0]
+	if len(prepared) == 0 {
 		return
 	}
 	s.startSteps(func() {
@@ -181,7 +186,8 @@ func (s *session) prepareBundle(b *shard.Bundle, refusal error) error {
 	if refusal == nil {
 		client, refusal = s.clientFor(s.multi.steps.withBundle(b.Shard()))
 	}
-	if b.SetClient(client); refusal != nil {
+	b.SetClient(client)
+	if refusal != nil {
 		b.Abandon(refusal)
 	}
 	return refusal
@@ -241,7 +247,8 @@ func (t *transaction) explain(err error) error {
 	case err == nil || !x.enabled || errors.Is(err, errDelayed):
 		return err
 	case isAny(err, temporaryErrors):
-		if t.halt(); x.delay == nil {
+		t.halt()
+		if x.delay == nil {
 			x.delay = err
 		}
 	case x.delay == nil || !errors.Is(err, errHalted) && !errors.Is(err, errSkipped):
@@ -275,7 +282,8 @@ func (s *session) endSteps(locks *transactionLocks) {
 	if x.sender == nil {
 		return
 	}
-	switch s.settle(); {
+	s.settle()
+	switch {
 	case s.finishing != nil:
 		s.finishing.delay, s.finishing.halted = x.delay, s.multi.halted
 	case x.delay != nil && x.sender.Phase() != intents.Preparing:

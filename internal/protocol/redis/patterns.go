@@ -15,7 +15,8 @@ func compilePattern(text []byte) (p *glob.Pattern, refused string) {
 	if len(text) > maxPattern {
 		return nil, errLongPattern
 	}
-	if p = glob.Compile(string(text)); p.LongestInner() > maxInner {
+	p = glob.Compile(string(text))
+	if p.LongestInner() > maxInner {
 		return nil, errLongPattern
 	}
 	return p, ""

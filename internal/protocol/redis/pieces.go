@@ -93,7 +93,8 @@ func (s *session) planBackward(v *shard.LogView, from, to record.Offset, count, 
 			return plan, err
 		}
 		for _, e := range slices.Backward(window) {
-			if plan.add(e.offset, e.size); plan.entries == count || plan.bytes >= maxBytes {
+			plan.add(e.offset, e.size)
+			if plan.entries == count || plan.bytes >= maxBytes {
 				return plan, nil
 			}
 		}
@@ -157,7 +158,8 @@ func (s *session) writePiece(r *plannedRange, p piece) bool {
 	mark, n := len(s.B), 0
 	err := s.walkView(r.view, p.from, p.to, int64(p.entries), func(i id, rec *record.Record) bool {
 		start := len(s.B)
-		if s.writeEntry(i, rec); r.reverse {
+		s.writeEntry(i, rec)
+		if r.reverse {
 			slices.Reverse(s.B[start:]) // reversing the whole piece below restores the entry's bytes
 		}
 		n++
@@ -204,14 +206,16 @@ func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (
 	}
 	defer s.limitViews(views...).Stop()
 	mark := len(s.B)
-	if s.Array(len(plans)); s.Three {
+	s.Array(len(plans))
+	if s.Three {
 		s.B[mark] = '%'
 	}
 	for i := range plans {
 		if !s.Three {
 			s.Array(2)
 		}
-		if s.Bulk(keys[i]); !s.writePlanned(&plans[i]) {
+		s.Bulk(keys[i])
+		if !s.writePlanned(&plans[i]) {
 			break
 		}
 	}

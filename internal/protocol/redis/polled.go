@@ -141,7 +141,8 @@ func (c *conn) Flush() {
 	if co.needs != needsBroker || len(c.session.all) == 0 { // the connection's goroutine has come first
 		return
 	}
-	if co.needs, _ = co.resume(); co.needs == needsGoroutine {
+	co.needs, _ = co.resume()
+	if co.needs == needsGoroutine {
 		signal(c.session.wake)
 	}
 }

@@ -180,7 +180,8 @@ func unsubscribe(kind pubsub.Kind) func(*session, [][]byte) {
 			changes, counts = s.pushes.subscriber.Unsubscribe(kind, names), s.pushes.counts
 			s.unsubscribed()
 		}
-		if s.confirm(pushNames[kind].unsubscribe, kind, changes); len(changes) == 0 {
+		s.confirm(pushNames[kind].unsubscribe, kind, changes)
+		if len(changes) == 0 {
 			s.Push(3)
 			s.String(pushNames[kind].unsubscribe)
 			s.Null()
@@ -212,7 +213,8 @@ func (s *session) confirm(what string, kind pubsub.Kind, changes []pubsub.Change
 		s.Push(3)
 		s.String(what)
 		s.String(c.Name)
-		if s.Int(reportedCount(kind, c.Counts)); s.pushes != nil {
+		s.Int(reportedCount(kind, c.Counts))
+		if s.pushes != nil {
 			s.pushes.counts = c.Counts
 		}
 	}

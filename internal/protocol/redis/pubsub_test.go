@@ -87,7 +87,8 @@ func TestPushesAreNeverInsideAReply(t *testing.T) {
 	for replies, messages := 0, 0; replies < 3; {
 		switch got := c.answer(); {
 		case got[0] == ">3" && got[6] == strconv.Itoa(messages):
-			if messages++; messages == 1 {
+			messages++
+			if messages == 1 {
 				_, _ = c.nc.Write(slices.Repeat(encode("XRANGE", "s", "-", "+"), 3))
 			}
 		case len(got) == 1+8*entries && !slices.Contains(got, ">3"):
@@ -106,7 +107,8 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	quick.do("PSUBSCRIBE", "*")
 	payload, most := strings.Repeat("x", 256<<10), int64(0)
 	for sent := 0; s.opts.Broker.PubSub.Stats().Dropped[pubsub.TooSlow] == 0; sent += len(payload) {
-		if publisher.do("PUBLISH", "a", payload); !strings.HasSuffix(quick.next(), payload) || sent > 64<<20 {
+		publisher.do("PUBLISH", "a", payload)
+		if !strings.HasSuffix(quick.next(), payload) || sent > 64<<20 {
 			t.Fatalf("after %d bytes, one subscriber misses a message or the other is still served", sent)
 		}
 		_, used := s.opts.Budget.Usage()
@@ -140,7 +142,8 @@ func TestStalledSubscribersAreDisconnectedFirst(t *testing.T) {
 	quick, publisher, payload := pipeClient(t, s), pipeClient(t, s), strings.Repeat("x", 65_000)
 	quick.do("PSUBSCRIBE", "*")
 	for i := range 15 * stalled {
-		if publisher.do("PUBLISH", strconv.Itoa(i%stalled), payload); !strings.HasSuffix(quick.next(), payload) {
+		publisher.do("PUBLISH", strconv.Itoa(i%stalled), payload)
+		if !strings.HasSuffix(quick.next(), payload) {
 			t.Fatalf("message %d is missing", i)
 		}
 	}

@@ -121,7 +121,8 @@ func (p *pushes) next() (b []byte) {
 func (p *pushes) done(b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.reserved.Resize(p.reserved.Size() - len(b)); p.reserved.Size() == 0 {
+	p.reserved.Resize(p.reserved.Size() - len(b))
+	if p.reserved.Size() == 0 {
 		p.client.Answers.EndTransfer(len(b))
 	} else {
 		p.client.Answers.Moved(len(b))

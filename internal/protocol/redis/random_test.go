@@ -50,7 +50,8 @@ func (d *dice) command() string {
 	switch d.IntN(22) {
 	case 0, 1, 2, 3, 4:
 		d.ms += d.IntN(2)
-		return fmt.Sprintf("XADD %s%s %d-* f %d %s x", key, d.of("", "", "", fmt.Sprint(" MAXLEN ", d.IntN(12)), " MINID "+d.id(), " NOMKSTREAM"), d.ms, d.IntN(9), d.of("value", "g", "key"))
+		return fmt.Sprintf("XADD %s%s %d-* f %d %s x",
+			key, d.of("", "", "", fmt.Sprint(" MAXLEN ", d.IntN(12)), " MINID "+d.id(), " NOMKSTREAM"), d.ms, d.IntN(9), d.of("value", "g", "key"))
 	case 5:
 		return fmt.Sprintf("XADD %s %s a b", key, d.id())
 	case 6:
@@ -66,9 +67,15 @@ func (d *dice) command() string {
 	case 11:
 		return fmt.Sprintf("XGROUP CREATE %s %s %s%s", key, group, d.of("0", "$", d.id()), d.of("", " MKSTREAM"))
 	case 12:
-		return fmt.Sprintf("XGROUP %s", d.of(fmt.Sprintf("SETID %s %s %s", key, group, d.id()), fmt.Sprintf("DELCONSUMER %s %s %s", key, group, consumer), fmt.Sprintf("CREATECONSUMER %s %s %s", key, group, consumer)))
+		return fmt.Sprintf("XGROUP %s",
+			d.of(
+				fmt.Sprintf("SETID %s %s %s", key, group, d.id()),
+				fmt.Sprintf("DELCONSUMER %s %s %s", key, group, consumer),
+				fmt.Sprintf("CREATECONSUMER %s %s %s", key, group, consumer),
+			))
 	case 13, 14, 15:
-		return fmt.Sprintf("XREADGROUP GROUP %s %s%s%s STREAMS %s %s", group, consumer, count, d.of("", "", "", " NOACK"), key, d.of(">", ">", ">", "0", d.id()))
+		return fmt.Sprintf("XREADGROUP GROUP %s %s%s%s STREAMS %s %s",
+			group, consumer, count, d.of("", "", "", " NOACK"), key, d.of(">", ">", ">", "0", d.id()))
 	case 16:
 		return fmt.Sprintf("XACK %s %s %s", key, group, d.ids())
 	case 17:

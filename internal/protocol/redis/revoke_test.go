@@ -20,7 +20,8 @@ func (a steppedAuthorizer) Authorize(_ access.Principal, _ access.Action, r acce
 	if r.Type != access.Topic {
 		return nil
 	}
-	if a.asked <- true; <-a.answers {
+	a.asked <- true
+	if <-a.answers {
 		return nil
 	}
 	return access.ErrDenied

@@ -35,7 +35,8 @@ func (s *session) whileHeld(keys, args [][]byte, fn func(was *item.Item) (*item.
 	}
 	held, isSet := int64(0), false
 	err := s.change(keys[0], readsValue, func(was *item.Item) (*item.Put, bool) {
-		if held, isSet = 0, was.IsSet(); was == nil || isSet || !bytes.Equal(was.Value, args[0]) {
+		held, isSet = 0, was.IsSet()
+		if was == nil || isSet || !bytes.Equal(was.Value, args[0]) {
 			return nil, false
 		}
 		held = 1

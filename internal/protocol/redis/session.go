@@ -231,7 +231,8 @@ func (s *session) run(c *command, args [][]byte) {
 	if err == nil && s.multi.writesLater && c.readsEntries() {
 		err = s.noteStreams(c.keysOf(args))
 	}
-	if s.multi.noteFailure(err); !s.failed(err) && !s.refused(s.multi.haltRefusal(c)) && s.stillMay(c, args) {
+	s.multi.noteFailure(err)
+	if !s.failed(err) && !s.refused(s.multi.haltRefusal(c)) && s.stillMay(c, args) {
 		if s.multi.running && len(s.B) >= s.maxReply() {
 			s.runBriefly(c, args)
 			return

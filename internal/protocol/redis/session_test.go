@@ -88,7 +88,8 @@ func TestLogin(t *testing.T) {
 	c.expect("+OK", "AUTH", "ann", "secret")
 	c.expect("+PONG", "PING")
 	c.expect("-NOPERM User ann has no permissions to access one of the keys used as arguments", "XADD", "other", "*", "a", "b")
-	c.expect("-NOPERM User ann has no permissions to access one of the keys used as arguments", "XADD", "orders", "*", "a", "b") // ann lacks the permission to create the stream
+	// ann lacks the permission to create the stream.
+	c.expect("-NOPERM User ann has no permissions to access one of the keys used as arguments", "XADD", "orders", "*", "a", "b")
 	c.expect("+RESET", "RESET")
 	c.expect("-NOAUTH Authentication required.", "PING")
 	if got := c.do("HELLO", "3", "AUTH", "ann", "secret", "SETNAME", "me"); !strings.HasPrefix(got, "%7 $6 server $5 redis") {
@@ -114,7 +115,9 @@ func (strict) DescribesAll(access.Principal, string) bool { return false }
 func TestQuietClients(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)
-	for _, cmd := range []string{"PING a", "CLIENT REPLY SKIP", "PING b", "PING c", "CLIENT REPLY OFF", "XADD s 1-1 a b", "PING d", "CLIENT REPLY ON", "XLEN s"} {
+	for _, cmd := range []string{
+		"PING a", "CLIENT REPLY SKIP", "PING b", "PING c", "CLIENT REPLY OFF", "XADD s 1-1 a b", "PING d", "CLIENT REPLY ON", "XLEN s",
+	} {
 		c.send(strings.Fields(cmd)...)
 	}
 	for _, want := range []string{"$1 a", "$1 c", "+OK", ":1"} {
@@ -157,7 +160,10 @@ func TestPipelines(t *testing.T) {
 	for range 3000 {
 		all = append(all, encode("XADD", "s", "*", "a", strings.Repeat("x", 100))...)
 	}
-	for _, cmd := range []string{"XADD t 1-1 a b", "XADD t 1-1 a b", "PING", "XADD t * a b", "XLEN s", "XLEN t", "XGROUP CREATE t g 0", "XREADGROUP GROUP g c COUNT 1 STREAMS t >", "XACK t g 1-1", "XACK t g 1-1", "XPENDING t g"} {
+	for _, cmd := range []string{
+		"XADD t 1-1 a b", "XADD t 1-1 a b", "PING", "XADD t * a b", "XLEN s", "XLEN t", "XGROUP CREATE t g 0",
+		"XREADGROUP GROUP g c COUNT 1 STREAMS t >", "XACK t g 1-1", "XACK t g 1-1", "XPENDING t g",
+	} {
 		all = append(all, encode(strings.Fields(cmd)...)...)
 	}
 	go func() { _, _ = c.nc.Write(all) }()
@@ -256,11 +262,13 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	t.Cleanup(end)
 	address, _ := serveOver(t, b, b)
 	made := make(chan error, 1)
-	b.DeclareQueue(nil, &broker.QueueSpec{Name: "q", Durable: true, Settings: queues.DefaultQueueSettings()}, func(_ *queues.Queue, _ bool, err error) { made <- err })
+	b.DeclareQueue(nil, &broker.QueueSpec{Name: "q", Durable: true, Settings: queues.DefaultQueueSettings()},
+		func(_ *queues.Queue, _ bool, err error) { made <- err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}
-	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "three", Partitions: 3, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "three", Partitions: 3, Replication: -1}},
+		false, func(r []metadata.TopicResult) { made <- r[0].Err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}

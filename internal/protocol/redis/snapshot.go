@@ -26,7 +26,8 @@ func (s *session) runIfUnchanged(c *command, args [][]byte) bool {
 	}
 	s.snapshot = x
 	s.run(c, args)
-	if s.snapshot = nil; x.outdated {
+	s.snapshot = nil
+	if x.outdated {
 		s.streak.calls--
 	}
 	return !x.outdated

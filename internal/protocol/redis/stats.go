@@ -40,7 +40,8 @@ func (s *session) track(c *command) {
 		was.command.stats.calls.Add(was.calls)
 		was.command.stats.spent.Add(int64(now.Sub(was.began)))
 	}
-	if s.streak = (streak{command: c, began: now}); c != nil {
+	s.streak = streak{command: c, began: now}
+	if c != nil {
 		s.about.latest.Store(c)
 		s.about.at.Store(now.UnixMilli())
 	}
@@ -130,7 +131,8 @@ func infoClients(s *session) string {
 		a := &c.session.about
 		a.mu.Lock()
 		for _, key := range a.blockedOn {
-			if keys[string(key)] = true; a.latest.Load().has(write) {
+			keys[string(key)] = true
+			if a.latest.Load().has(write) {
 				groupKeys[string(key)] = true
 			}
 		}

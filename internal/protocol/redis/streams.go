@@ -130,7 +130,8 @@ func (s *Server) findPartition(tenant string, key []byte) (*stream, kind) {
 // wrongType writes why a key cannot be used as a stream.
 func (s *session) wrongType(st *stream) {
 	if st != nil {
-		s.Error(fmt.Sprintf("WRONGTYPE '%s' is a topic with %d partitions: name one of them, as in %[1]s:{0}", st.topic.Name, len(st.topic.Partitions)))
+		s.Error(fmt.Sprintf("WRONGTYPE '%s' is a topic with %d partitions: name one of them, as in %[1]s:{0}",
+			st.topic.Name, len(st.topic.Partitions)))
 		return
 	}
 	s.Error(errWrongType)
@@ -145,7 +146,8 @@ func (s *session) read(key []byte) (st *stream, ok bool) {
 	}
 	if is.isValue() {
 		if _, hidden := s.server.find(s.tenant, key); hidden == isStream {
-			s.Error("WRONGTYPE '" + cut(key) + "' holds a " + typeNames[is] + ", which hides the topic or stream of that name: DEL deletes only the " + typeNames[is])
+			s.Error("WRONGTYPE '" + cut(key) + "' holds a " + typeNames[is] +
+				", which hides the topic or stream of that name: DEL deletes only the " + typeNames[is])
 			return nil, false
 		}
 	}
@@ -189,7 +191,8 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 	if err != nil {
 		return nil, wasDeleted(err) || !s.failedInStorage(err)
 	}
-	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: rules for the new stream's Kafka name now apply too
+	// Authorize again: rules for the new stream's Kafka name now apply too.
+	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) {
 		s.multi.halt()
 		return nil, false
 	}

@@ -88,7 +88,8 @@ func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*ite
 		if c.Ends < 0 {
 			return errors.New("invalid expire time") // it has overflowed
 		}
-		if c.Key = s.itemKey(key); was != nil {
+		c.Key = s.itemKey(key)
+		if was != nil {
 			c.Was = was.Version
 		}
 		if conflicts > 0 && use != readsValue && was != nil && !was.IsSet() && was.Mirror == 0 && s.multi.guard == nil {
@@ -126,7 +127,8 @@ func get(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	switch s.multi.noteString(args[1], i); {
+	s.multi.noteString(args[1], i)
+	switch {
 	case i == nil:
 		s.Null()
 	case i.IsSet():
@@ -144,10 +146,12 @@ func mget(s *session, args [][]byte) {
 		if !ok {
 			return
 		}
-		if s.multi.noteString(key, i); i == nil || i.IsSet() {
+		s.multi.noteString(key, i)
+		if i == nil || i.IsSet() {
 			continue
 		}
-		if found[n], size = i, size+len(i.Value)+entryOverhead; len(s.B)+size > s.maxReply() {
+		found[n], size = i, size+len(i.Value)+entryOverhead
+		if len(s.B)+size > s.maxReply() {
 			s.Error("ERR the reply would be too large: ask for fewer keys")
 			return
 		}
@@ -191,7 +195,8 @@ func (x *setting) parse(s *session, args [][]byte) (refused string) {
 			if !ok {
 				return errInteger
 			}
-			if x.ends, ok = endOf(s.now(), n, len(opt) == 4, is(opt, "ex") || is(opt, "exat")); !ok {
+			x.ends, ok = endOf(s.now(), n, len(opt) == 4, is(opt, "ex") || is(opt, "exat"))
+			if !ok {
 				return "ERR invalid expire time in 'set' command"
 			}
 		default:
@@ -288,7 +293,8 @@ func (s *session) setString(key, value []byte, x setting) (was *item.Item, writt
 	refused := ""
 	err := s.change(key, ignoresValue, func(i *item.Item) (*item.Put, bool) {
 		was, written = i, !(x.fresh && i != nil || x.there && i == nil)
-		if refused = s.replacementRefusal(key, i, x.get, written); refused != "" {
+		refused = s.replacementRefusal(key, i, x.get, written)
+		if refused != "" {
 			return nil, false
 		}
 		c := &item.Put{Value: bytes.Clone(value), Ends: record.LogTime(x.ends)}

@@ -21,7 +21,8 @@ func newTable() *table {
 		for i := range group {
 			c := group[i]
 			c.full, c.stats = c.name, new(commandStats)
-			if c.subs = slices.Clone(c.subs); c.subs != nil {
+			c.subs = slices.Clone(c.subs)
+			if c.subs != nil {
 				c.subs = append(c.subs, command{
 					name: "help", arity: 2, flags: prompt, group: c.group, since: "5.0.0", summary: "Prints this help.",
 					run: func(s *session, _ [][]byte) { c.help(&s.Writer) },
@@ -52,7 +53,8 @@ func (t *table) lookup(args [][]byte) *command {
 	if c == nil || c.subs == nil || len(args) == 1 {
 		return c
 	}
-	if name, ok = appendLower(append(name, '|'), args[1]); !ok {
+	name, ok = appendLower(append(name, '|'), args[1])
+	if !ok {
 		return nil
 	}
 	return t.subs[string(name)]
@@ -119,7 +121,13 @@ var flagNames = []struct {
 	flag flags
 	name string
 }{
-	{write, "write"}, {readonly, "readonly"}, {admin, "admin"}, {fast, "fast"}, {blocking, "blocking"}, {movable, "movablekeys"}, {anybody, "no_auth"},
+	{write, "write"},
+	{readonly, "readonly"},
+	{admin, "admin"},
+	{fast, "fast"},
+	{blocking, "blocking"},
+	{movable, "movablekeys"},
+	{anybody, "no_auth"},
 }
 
 // describe writes a command as COMMAND INFO does.

@@ -45,7 +45,8 @@ func xnack(s *session, args [][]byte) {
 	if s.refused(refused) {
 		return
 	}
-	if c.Entries, ok = s.parseEntries(st, ids, force); ok {
+	c.Entries, ok = s.parseEntries(st, ids, force)
+	if ok {
 		s.submit(st, c)
 	}
 }

@@ -38,7 +38,8 @@ func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 		return nil
 	}
 	if t.roughly {
-		if t.Step = cmp.Or(s.server.tuning.trimStep.Load(), defaultTrimStep); !t.limited {
+		t.Step = cmp.Or(s.server.tuning.trimStep.Load(), defaultTrimStep)
+		if !t.limited {
 			t.Limit = min(t.Step, math.MaxInt64/trimSteps) * trimSteps
 		}
 	}
@@ -63,7 +64,8 @@ func xadd(s *session, args [][]byte) {
 		s.Error(refused)
 		return
 	}
-	if a.fields = args[min(at+1, len(args)):]; len(a.fields) < 2 || len(a.fields)%2 != 0 {
+	a.fields = args[min(at+1, len(args)):]
+	if len(a.fields) < 2 || len(a.fields)%2 != 0 {
 		s.arity("xadd")
 		return
 	}
@@ -83,7 +85,8 @@ func xadd(s *session, args [][]byte) {
 		s.Null()
 		return
 	case st == nil:
-		if st, ok = s.make(args[1]); !ok {
+		st, ok = s.make(args[1])
+		if !ok {
 			return
 		}
 	}
@@ -187,13 +190,16 @@ func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
 	}
 	i++
 	var ok bool
-	if t.By = by; by == redisstream.TrimByID {
-		if t.Least, ok = strictID(args[i]); !ok {
+	t.By = by
+	if by == redisstream.TrimByID {
+		t.Least, ok = strictID(args[i])
+		if !ok {
 			return 0, errID
 		}
 		return i, ""
 	}
-	if t.Keep, ok = resp.Int(args[i]); !ok {
+	t.Keep, ok = resp.Int(args[i])
+	if !ok {
 		return 0, errInteger
 	}
 	if t.Keep < 0 {
@@ -224,10 +230,12 @@ func (a *adds) parseID(b []byte) (refused string) {
 		}
 	}
 	var ok bool
-	if a.id, ok = strictID(b); !ok {
+	a.id, ok = strictID(b)
+	if !ok {
 		return errID
 	}
-	if a.explicit = true; a.names != nil {
+	a.explicit = true
+	if a.names != nil {
 		return "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"
 	}
 	return ""

@@ -15,7 +15,8 @@ func xclaim(s *session, args [][]byte) {
 	}
 	c := &redisstream.Claim{In: in(st, args[2]), Consumer: string(args[3]), Redelivery: redisstream.Redelivery{Count: redisstream.CountUp}}
 	var refused string
-	if c.MinIdle, refused = parseIdle(args[4], "XCLAIM"); refused != "" {
+	c.MinIdle, refused = parseIdle(args[4], "XCLAIM")
+	if refused != "" {
 		s.Error(refused)
 		return
 	}
@@ -29,12 +30,14 @@ func xclaim(s *session, args [][]byte) {
 	if s.refused(refused) {
 		return
 	}
-	if c.Entries, ok = s.parseEntries(st, args[5:at], c.Force); !ok {
+	c.Entries, ok = s.parseEntries(st, args[5:at], c.Force)
+	if !ok {
 		return
 	}
 	if c.Last.ID != leastID {
 		var err error
-		if c.Last.Next, err = s.seek(st, c.Last.ID.Next()); s.failed(err) {
+		c.Last.Next, err = s.seek(st, c.Last.ID.Next())
+		if s.failed(err) {
 			return
 		}
 	}
@@ -72,7 +75,8 @@ func (s *session) parseClaim(c *redisstream.Claim, args [][]byte) (justID bool, 
 		case more && is(opt, "lastid"):
 			i++
 			var ok bool
-			if c.Last.ID, ok = strictID(args[i]); !ok {
+			c.Last.ID, ok = strictID(args[i])
+			if !ok {
 				return false, errID
 			}
 		default:
@@ -115,7 +119,8 @@ func parseIdle(arg []byte, command string) (ms int64, refused string) {
 // pendingOf returns the stream for a command on a group's pending entries. If the group does
 // not exist, it writes the error reply and ok is false.
 func (s *session) pendingOf(key, group []byte) (st *stream, ok bool) {
-	if st, ok = s.read(key); !ok {
+	st, ok = s.read(key)
+	if !ok {
 		return nil, false
 	}
 	_, err := s.group(st, group)
@@ -150,7 +155,8 @@ func (s *session) writeClaimed(st *stream, list []redisstream.PendingEntry, just
 func xautoclaim(s *session, args [][]byte) {
 	c := &redisstream.Sweep{Consumer: string(args[3]), Most: 100, Redelivery: redisstream.Redelivery{Count: redisstream.CountUp}}
 	var refused string
-	if c.MinIdle, refused = parseIdle(args[4], "XAUTOCLAIM"); refused != "" {
+	c.MinIdle, refused = parseIdle(args[4], "XAUTOCLAIM")
+	if refused != "" {
 		s.Error(refused)
 		return
 	}

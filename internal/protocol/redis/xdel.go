@@ -16,7 +16,8 @@ func xdel(s *session, args [][]byte) {
 		s.Int(0)
 	default:
 		c := &redisstream.Delete{In: in(st, nil)}
-		if c.Entries, ok = s.parseEntries(st, args[2:], true); ok {
+		c.Entries, ok = s.parseEntries(st, args[2:], true)
+		if ok {
 			s.submit(st, counted{c})
 		}
 	}
@@ -54,7 +55,8 @@ func (s *session) deleteEntries(key, group []byte, ack bool, options [][]byte) {
 		writeOutcomes(&s.Writer, nil, len(ids))
 	default:
 		c := &redisstream.Delete{In: in(st, group), Ack: ack, Refs: refs}
-		if c.Entries, ok = s.parseEntries(st, ids, !ack); ok {
+		c.Entries, ok = s.parseEntries(st, ids, !ack)
+		if ok {
 			s.submit(st, c)
 		}
 	}
@@ -71,7 +73,8 @@ func parseDeletion(args [][]byte) (refs redisstream.Refs, ids [][]byte, refused 
 		if !is(args[i], "ids") || i+1 == len(args) {
 			return 0, nil, errSyntax
 		}
-		ids, refused = parseList(args[i+1:], "ERR Number of IDs must be a positive integer", "ERR The `numids` parameter must match the number of arguments")
+		ids, refused = parseList(args[i+1:], "ERR Number of IDs must be a positive integer",
+			"ERR The `numids` parameter must match the number of arguments")
 		if refused != "" {
 			return 0, nil, refused
 		}

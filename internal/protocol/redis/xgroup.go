@@ -13,7 +13,8 @@ const errMakeStream = "ERR The XGROUP subcommand requires the key to exist. Note
 // groupStream returns the stream for an XGROUP subcommand. If there is none, it writes the
 // error reply and ok is false.
 func (s *session) groupStream(key []byte) (st *stream, ok bool) {
-	if st, ok = s.read(key); ok && st == nil {
+	st, ok = s.read(key)
+	if ok && st == nil {
 		s.Error(errMakeStream)
 		return nil, false
 	}
@@ -52,7 +53,8 @@ func (o *groupOptions) parse(name []byte, args [][]byte, creating bool) (refused
 		case is(args[i], "entriesread") && i+1 < len(args):
 			i++
 			var ok bool
-			if o.read, ok = resp.Int(args[i]); !ok {
+			o.read, ok = resp.Int(args[i])
+			if !ok {
 				return errInteger
 			}
 			if o.read < -1 {
@@ -103,11 +105,13 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 	var err error
 	for range maxRecreations { // another client may delete the stream first
 		if st == nil {
-			if st, ok = s.make(args[2]); !ok {
+			st, ok = s.make(args[2])
+			if !ok {
 				return
 			}
 		}
-		if c.At.Next, err = s.seek(st, c.At.ID.Next()); err == nil {
+		c.At.Next, err = s.seek(st, c.At.ID.Next())
+		if err == nil {
 			c.In = in(st, args[3])
 			_, err = propose[any](s, st, c)
 		}

@@ -23,7 +23,8 @@ func xinfoStream(s *session, args [][]byte) {
 			s.Error("ERR unknown subcommand or wrong number of arguments for '" + cut(args[1]) + "'. Try XINFO HELP.")
 			return
 		case len(args) == 6:
-			if count, ok = resp.Int(args[5]); !ok {
+			count, ok = resp.Int(args[5])
+			if !ok {
 				s.Error(errInteger)
 				return
 			}

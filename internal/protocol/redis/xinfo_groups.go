@@ -65,7 +65,8 @@ func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
 // infoStream returns the stream for an XINFO subcommand. If there is none, it writes the error
 // reply and ok is false.
 func (s *session) infoStream(key []byte) (st *stream, ok bool) {
-	if st, ok = s.read(key); ok && st == nil {
+	st, ok = s.read(key)
+	if ok && st == nil {
 		s.Error(errNoKey)
 		return nil, false
 	}

@@ -21,7 +21,8 @@ func xpending(s *session, args [][]byte) {
 			return
 		}
 		var ok bool
-		if idle, ok = resp.Int(args[4]); !ok {
+		idle, ok = resp.Int(args[4])
+		if !ok {
 			s.Error(errInteger)
 			return
 		}

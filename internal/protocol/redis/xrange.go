@@ -50,13 +50,15 @@ func (s *session) walkView(v *shard.LogView, from, to record.Offset, want int64,
 				return record.SkipRest
 			}
 			waited = 0
-			if want--; r.Offset >= to || !fn(i, r) {
+			want--
+			if r.Offset >= to || !fn(i, r) {
 				done = true
 				return record.SkipRest
 			}
 			return nil
 		})
-		if lacks = max(lacks, s.result.Oversize); s.result.Size > 0 {
+		lacks = max(lacks, s.result.Oversize)
+		if s.result.Size > 0 {
 			s.entrySize, s.lastRead = min(s.result.Size/max(int(next-from), 1), firstBuffer), s.result.Size
 		}
 		s.result.Release()
@@ -97,7 +99,8 @@ func (s *session) writeEntry(i id, r *record.Record) {
 // writeContent writes an entry's id and fields. The fields are null for a deleted entry, whose
 // record is nil.
 func (s *session) writeContent(i id, r *record.Record) {
-	if s.ids.write(&s.Writer, i); r == nil {
+	s.ids.write(&s.Writer, i)
+	if r == nil {
 		s.NullArray()
 		return
 	}
@@ -156,13 +159,15 @@ func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 		first, last = last, first
 	}
 	var ok, none bool
-	if x.first, ok, none = parseBound(first, false); !ok {
+	x.first, ok, none = parseBound(first, false)
+	if !ok {
 		return errID
 	}
 	if none {
 		return "ERR invalid start ID for the interval"
 	}
-	if x.last, ok, none = parseBound(last, true); !ok {
+	x.last, ok, none = parseBound(last, true)
+	if !ok {
 		return errID
 	}
 	if none {
@@ -173,7 +178,8 @@ func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 		if len(rest) == 1 || !is(rest[0], "count") {
 			return errSyntax
 		}
-		if x.count, ok = resp.Int(rest[1]); !ok {
+		x.count, ok = resp.Int(rest[1])
+		if !ok {
 			return errInteger
 		}
 		x.count = max(x.count, 0)
@@ -183,7 +189,8 @@ func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 
 // offsets returns where in a stream the range lies.
 func (x *rangeOf) offsets(v *shard.LogView) (from, to record.Offset, err error) {
-	if from, err = v.FindID(x.first); err != nil || x.last == mostID {
+	from, err = v.FindID(x.first)
+	if err != nil || x.last == mostID {
 		return from, v.End, err
 	}
 	to, err = v.FindID(x.last.Next())
@@ -227,9 +234,11 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 	if reverse {
 		write, plan = s.writeReversed, s.planBackward
 	}
-	if err = write(&v, from, to, x.count, s.maxBuffered()); errors.Is(err, errMuch) && s.mayWriteInPieces() {
+	err = write(&v, from, to, x.count, s.maxBuffered())
+	if errors.Is(err, errMuch) && s.mayWriteInPieces() {
 		var r plannedRange
-		if r, err = plan(&v, from, to, x.count, math.MaxInt64); err == nil {
+		r, err = plan(&v, from, to, x.count, math.MaxInt64)
+		if err == nil {
 			defer s.limitViews(&v).Stop()
 			s.writePlanned(&r)
 		}

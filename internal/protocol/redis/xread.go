@@ -174,7 +174,8 @@ func xread(s *session, args [][]byte) {
 			return
 		}
 		var ok bool
-		if c.after, ok = strictID(x.ids[i]); !ok {
+		c.after, ok = strictID(x.ids[i])
+		if !ok {
 			s.Error(errID)
 			return
 		}

@@ -36,7 +36,8 @@ func (x *groupRead) parseOption(opt []byte, rest [][]byte) (values int, refused 
 		x.settled = true
 		return 0, ""
 	}
-	if x.minIdle, x.claims = resp.Int(rest[0]); !x.claims {
+	x.minIdle, x.claims = resp.Int(rest[0])
+	if !x.claims {
 		refused = "ERR min-idle-time is not an integer or out of range"
 	} else if x.minIdle < 0 {
 		refused = "ERR min-idle-time must be a positive integer"
@@ -46,7 +47,8 @@ func (x *groupRead) parseOption(opt []byte, rest [][]byte) (values int, refused 
 
 // parse parses the arguments of XREADGROUP.
 func (x *groupRead) parse(args [][]byte) (refused string) {
-	if refused = x.reads.parse(args, x); refused != "" {
+	refused = x.reads.parse(args, x)
+	if refused != "" {
 		return refused
 	}
 	if x.group == nil {
@@ -237,7 +239,12 @@ func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, 
 	if !g.Reclaimable || left > 0 {
 		return 0, nil
 	}
-	got, err := propose[redisstream.Reclaimed](s, st, &redisstream.Reclaim{In: in(st, x.group), Consumer: string(x.consumer), MinIdle: x.minIdle, Most: most})
+	got, err := propose[redisstream.Reclaimed](s, st, &redisstream.Reclaim{
+		In:       in(st, x.group),
+		Consumer: string(x.consumer),
+		MinIdle:  x.minIdle,
+		Most:     most,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -248,7 +255,12 @@ func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, 
 
 // writeHistory writes the consumer's pending entries after an id, and returns their number.
 func (s *session) writeHistory(st *stream, x *groupRead, h *history, most int) (int, error) {
-	list, err := propose[[]redisstream.PendingEntry](s, st, &redisstream.Repeat{In: in(st, x.group), Consumer: string(x.consumer), After: h.after, Most: most})
+	list, err := propose[[]redisstream.PendingEntry](s, st, &redisstream.Repeat{
+		In:       in(st, x.group),
+		Consumer: string(x.consumer),
+		After:    h.after,
+		Most:     most,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -263,7 +275,9 @@ func (s *session) writePendingEntries(st *stream, list []redisstream.PendingEntr
 
 // walkPendingEntries calls write for each pending entry with its record, nil if the log no
 // longer has it. It returns errMuch if the reply grows too large.
-func (s *session) walkPendingEntries(st *stream, list []redisstream.PendingEntry, write func(*redisstream.PendingEntry, *record.Record)) error {
+func (s *session) walkPendingEntries(
+	st *stream, list []redisstream.PendingEntry, write func(*redisstream.PendingEntry, *record.Record),
+) error {
 	for len(list) > 0 {
 		n, at := 1, 0 // adjacent offsets share one read
 		for n < len(list) && list[n].Offset == list[n-1].Offset+1 {

@@ -15,7 +15,8 @@ import (
 func xsetid(s *session, args [][]byte) {
 	c := &topic.SetID{Added: -1}
 	var ok bool
-	if c.ID, ok = strictID(args[2]); !ok {
+	c.ID, ok = strictID(args[2])
+	if !ok {
 		s.Error(errID)
 		return
 	}
@@ -23,7 +24,8 @@ func xsetid(s *session, args [][]byte) {
 		switch more := i+1 < len(args); {
 		case more && is(args[i], "entriesadded"):
 			i++
-			if c.Added, ok = resp.Int(args[i]); !ok {
+			c.Added, ok = resp.Int(args[i])
+			if !ok {
 				s.Error(errInteger)
 				return
 			}
@@ -33,7 +35,8 @@ func xsetid(s *session, args [][]byte) {
 			}
 		case more && is(args[i], "maxdeletedid"):
 			i++
-			if c.Deleted, ok = strictID(args[i]); !ok {
+			c.Deleted, ok = strictID(args[i])
+			if !ok {
 				s.Error(errID)
 				return
 			}

@@ -61,7 +61,8 @@ func (s *session) callSet(commands []queued) {
 	key, calls := commands[0].args[1], make([]setCall, len(commands))
 	var operations []item.Operation
 	for i, q := range commands {
-		if calls[i] = s.parseSetCall(q); calls[i].refused == "" {
+		calls[i] = s.parseSetCall(q)
+		if calls[i].refused == "" {
 			operations = append(operations, calls[i].Operation)
 		}
 	}
@@ -70,11 +71,13 @@ func (s *session) callSet(commands []queued) {
 	size := item.SizeOfResults(results)
 	s.B = slices.Grow(s.B, replyBytes(size))
 	for i, q := range commands {
-		if s.answering = q.command; s.refused(calls[i].refused) || s.failed(err) {
+		s.answering = q.command
+		if s.refused(calls[i].refused) || s.failed(err) {
 			continue
 		}
 		r := results[0]
-		if results = results[1:]; calls[i].Kind == item.Pop && len(r.Members) > 0 {
+		results = results[1:]
+		if calls[i].Kind == item.Pop && len(r.Members) > 0 {
 			s.popped = memberHash(key, r.Members[len(r.Members)-1].Name)
 		}
 		calls[i].reply(s, r)
@@ -97,7 +100,8 @@ func (s *session) parseSetCall(q queued) setCall {
 	if c.refused == "" && showsMembers(c.Operation) && !s.allows(access.Consume, access.Topic, string(key)) {
 		c.refused = refusal(s.principal, "", true)
 	}
-	if s.markPutBack(key, &c.Operation); s.multi.admitted && c.Kind == item.Add {
+	s.markPutBack(key, &c.Operation)
+	if s.multi.admitted && c.Kind == item.Add {
 		c.Flags |= item.PutBack // it was admitted, and may be gone from another key by now
 	}
 	return c

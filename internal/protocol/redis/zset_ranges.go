@@ -91,7 +91,8 @@ func parseRange(r item.Range, general bool, args [][]byte) setCall {
 		case is(opt, "limit") && i+2 < len(args):
 			var offsetOK, countOK bool
 			r.Offset, offsetOK = resp.Int(args[i+1])
-			if r.Count, countOK = resp.Int(args[i+2]); !offsetOK || !countOK {
+			r.Count, countOK = resp.Int(args[i+2])
+			if !offsetOK || !countOK {
 				return setCall{refused: errInteger}
 			}
 			i += 2
@@ -125,7 +126,8 @@ func zpop(reverse bool) setParser {
 			c.refused = errSyntax
 		case len(args) == 3:
 			var ok bool
-			if c.Range.Count, ok = resp.Int(args[2]); !ok || c.Range.Count < 0 {
+			c.Range.Count, ok = resp.Int(args[2])
+			if !ok || c.Range.Count < 0 {
 				c.refused = "ERR value is out of range, must be positive"
 			}
 			c.reply = replyPairs

@@ -18,7 +18,8 @@ import (
 // score returns a small number, or one whose digits and magnitude test how scores are printed.
 func (d *dice) score() string {
 	wide := math.Pow10(d.IntN(40)-15) * float64(d.IntN(9999)-999)
-	return d.of(fmt.Sprint(d.IntN(9)), fmt.Sprint(d.IntN(9)), fmt.Sprint(d.IntN(9), ".25"), d.of("inf", "-inf"), strconv.FormatFloat(wide, 'e', d.IntN(4)*6, 64))
+	return d.of(fmt.Sprint(d.IntN(9)), fmt.Sprint(d.IntN(9)), fmt.Sprint(d.IntN(9), ".25"),
+		d.of("inf", "-inf"), strconv.FormatFloat(wide, 'e', d.IntN(4)*6, 64))
 }
 
 // setCommand generates a command for a sorted set. All scores in the set "names" are equal.
@@ -29,17 +30,20 @@ func (d *dice) setCommand() string {
 	limit, with := d.of("", fmt.Sprint(" LIMIT ", d.IntN(4)-1, " ", d.IntN(5)-1)), d.of("", " WITHSCORES")
 	switch d.IntN(12) {
 	case 0, 1, 2:
-		return fmt.Sprintf("ZADD %s %s %s %s %s %s %s", key, d.of("", "", "NX", "XX", "GT", "LT", "XX GT"), d.of("", "CH"), d.score(), member(), d.score(), member())
+		return fmt.Sprintf("ZADD %s %s %s %s %s %s %s",
+			key, d.of("", "", "NX", "XX", "GT", "LT", "XX GT"), d.of("", "CH"), d.score(), member(), d.score(), member())
 	case 3:
 		return fmt.Sprintf("ZADD names 0 %s 0 %s", member(), member())
 	case 4:
-		return fmt.Sprintf("ZADD sums %s INCR %s %s", d.of("", "NX", "XX", "GT", "LT"), d.of("1", "-2.5", "0", "inf", "-inf"), d.of("a", "b", "c"))
+		return fmt.Sprintf("ZADD sums %s INCR %s %s",
+			d.of("", "NX", "XX", "GT", "LT"), d.of("1", "-2.5", "0", "inf", "-inf"), d.of("a", "b", "c"))
 	case 5:
 		return "ZRANGE " + key + " " + d.of(ranks, scores+" BYSCORE"+limit) + d.of("", " REV") + with
 	case 6:
 		return d.of("ZRANGEBYSCORE ", "ZREVRANGEBYSCORE ") + key + " " + scores + with + limit
 	case 7:
-		return d.of("ZRANGEBYLEX names "+names+limit, "ZREVRANGEBYLEX names "+names+limit, "ZLEXCOUNT names "+names, "ZREMRANGEBYLEX names "+names)
+		return d.of("ZRANGEBYLEX names "+names+limit, "ZREVRANGEBYLEX names "+names+limit,
+			"ZLEXCOUNT names "+names, "ZREMRANGEBYLEX names "+names)
 	case 8:
 		return d.of("ZRANK ", "ZREVRANK ") + key + " " + member() + d.of("", " WITHSCORE")
 	case 9:
@@ -47,7 +51,8 @@ func (d *dice) setCommand() string {
 	case 10:
 		return d.of("ZREM "+key+" "+member()+" "+member(), "ZREMRANGEBYRANK "+key+" "+ranks, "ZREMRANGEBYSCORE "+key+" "+scores)
 	}
-	return d.of("ZCOUNT "+key+" "+scores, "ZMSCORE "+key+" "+member()+" "+member(), "ZREVRANGE "+key+" 0 -1 WITHSCORES", "EXISTS z y", "DEL y", "ZCARD s")
+	return d.of("ZCOUNT "+key+" "+scores, "ZMSCORE "+key+" "+member()+" "+member(),
+		"ZREVRANGE "+key+" 0 -1 WITHSCORES", "EXISTS z y", "DEL y", "ZCARD s")
 }
 
 // Workers that pop, or that list and remove in a transaction, get each member once while members are being added.
@@ -84,7 +89,8 @@ func TestEachMemberIsTakenOnce(t *testing.T) {
 	close(added)
 	all.Wait()
 	got := slices.DeleteFunc(slices.Concat(taken...), func(word string) bool { return word[0] != 'm' && word[0] != '-' })
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("the workers have got %q", got)
 	}
 }
@@ -121,7 +127,11 @@ func TestSecondPermissionsOfSortedSets(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	for line, needs := range map[string]access.Action{
-		"ZPOPMIN z": access.Consume, "ZINCRBY z 1 a": access.Consume, "ZADD z INCR 1 a": access.Consume, "EXPIRE z 0": access.Delete, "SET z v": access.Delete,
+		"ZPOPMIN z":       access.Consume,
+		"ZINCRBY z 1 a":   access.Consume,
+		"ZADD z INCR 1 a": access.Consume,
+		"EXPIRE z 0":      access.Delete,
+		"SET z v":         access.Delete,
 	} {
 		address, _ := serveOver(t, b, forbid{needs, access.Topic})
 		c := dial(t, address)

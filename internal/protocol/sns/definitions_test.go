@@ -109,7 +109,8 @@ func TestPages(t *testing.T) {
 	first := c.ok("ListTopics")
 	c.ok("DeleteTopic", "TopicArn="+topicPrefix+"t000")
 	second := c.ok("ListTopics", "NextToken="+elements(first, "NextToken")[0])
-	if got := elements(second, "TopicArn"); len(elements(first, "TopicArn")) != maxListed || len(got) != 2 || strings.Contains(second, "NextToken") {
+	got := elements(second, "TopicArn")
+	if len(elements(first, "TopicArn")) != maxListed || len(got) != 2 || strings.Contains(second, "NextToken") {
 		t.Errorf("the second page is %s", second)
 	}
 	for _, token := range []string{"junk", "!", "dDA1MA", elements(first, "NextToken")[0] + "A"} {
@@ -211,7 +212,9 @@ func (c *client) bound(arguments route.Table) *metadata.Binding {
 	c.t.Helper()
 	c.queue("q")
 	c.await(func(done func(error)) {
-		c.broker.Metadata.DeclareExchange(nil, &metadata.ExchangeSpec{Name: "t", Type: "fanout", Durable: true}, func(_ bool, err error) { done(err) })
+		c.broker.Metadata.DeclareExchange(nil, &metadata.ExchangeSpec{Name: "t", Type: "fanout", Durable: true}, func(_ bool, err error) {
+			done(err)
+		})
 	})
 	b := &metadata.Binding{Source: "t", Destination: "q", Arguments: arguments}
 	c.await(func(done func(error)) { c.broker.Metadata.Bind(nil, b, 0, done) })
@@ -243,7 +246,12 @@ func TestRefusedAndEmptyChanges(t *testing.T) {
 	c.bound(nil)
 	c.queue("other")
 	c.await(func(done func(error)) {
-		spec := &broker.QueueSpec{Name: "stream", Durable: true, Arguments: route.AppendText(nil, "x-queue-type", "stream"), Settings: queues.DefaultQueueSettings()}
+		spec := &broker.QueueSpec{
+			Name:      "stream",
+			Durable:   true,
+			Arguments: route.AppendText(nil, "x-queue-type", "stream"),
+			Settings:  queues.DefaultQueueSettings(),
+		}
 		c.broker.DeclareQueue(nil, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
 	})
 	topic, resource := c.topic("t"), "ResourceArn="+topicPrefix+"t"

@@ -31,8 +31,11 @@ var (
 	errEmptyBatch  = &aws.Error{Type: "EmptyBatchRequest", Message: "The batch request doesn't contain any entries."}
 	errManyEntries = &aws.Error{Type: "TooManyEntriesInBatchRequest", Message: "The batch request contains more entries than permissible."}
 	errSameEntryID = &aws.Error{Type: "BatchEntryIdsNotDistinct", Message: "Two or more batch entries in the request have the same Id."}
-	errEntryID     = &aws.Error{Type: "InvalidBatchEntryId", Message: "A batch entry's Id has 1 to 80 letters, digits, hyphens and underscores."}
-	errLongBatch   = &aws.Error{Type: "BatchRequestTooLong"}
+	errEntryID     = &aws.Error{
+		Type:    "InvalidBatchEntryId",
+		Message: "A batch entry's Id has 1 to 80 letters, digits, hyphens and underscores.",
+	}
+	errLongBatch = &aws.Error{Type: "BatchRequestTooLong"}
 )
 
 // invalid says why a parameter is refused.

@@ -93,7 +93,8 @@ func (x *forwarded) fields(f *codec.Fields) {
 		})
 		for _, optional := range [...]*[]byte{&n.Group, &n.Deduplication, &n.Trace} {
 			present := *optional != nil
-			if f.Bool(&present); present {
+			f.Bool(&present)
+			if present {
 				f.Bytes(optional)
 			}
 		}

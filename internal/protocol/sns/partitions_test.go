@@ -43,7 +43,12 @@ func TestGroupsArePlacedLikeKeys(t *testing.T) {
 	c.log("kafka", 3, nil)
 	c.log("kinesis", 3, []byte(kinesisAttributes))
 	filter := route.Table(nil).WithSNSAttributes(map[string]string{route.FilterPolicy: "{}"})
-	if err := errors.Join(c.bind(&metadata.Binding{Source: "t", Destination: "kafka"}), c.bind(&metadata.Binding{Source: "t", Destination: "kinesis", Arguments: filter})); err != nil {
+	err := errors.Join(c.bind(&metadata.Binding{Source: "t", Destination: "kafka"}), c.bind(&metadata.Binding{
+		Source:      "t",
+		Destination: "kinesis",
+		Arguments:   filter,
+	}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for range 90 {
@@ -65,7 +70,10 @@ func TestGroupsArePlacedLikeKeys(t *testing.T) {
 		for i := range 10 {
 			group := fmt.Sprint(shards, "-", i)
 			c.ok("Publish", arn, "Message="+group, "MessageGroupId="+group)
-			for _, p := range []*shard.Partition{kafka.Partitions[murmur.Sum([]byte(group))%3], stream.Partitions[stream.KinesisShardOf([]byte(group)).Partition]} {
+			for _, p := range []*shard.Partition{
+				kafka.Partitions[murmur.Sum([]byte(group))%3],
+				stream.Partitions[stream.KinesisShardOf([]byte(group)).Partition],
+			} {
 				if !slices.Contains(c.bodiesIn(p), group) {
 					t.Errorf("partition %d of %s lacks %s", p.Number(), p.Topic().Name, group)
 				}
@@ -82,14 +90,16 @@ func TestFIFOSubscribersHaveOnePartition(t *testing.T) {
 	arn := c.topic("t.fifo", "FifoTopic=true")
 	c.log("many", 3, nil)
 	for _, arguments := range []route.Table{nil, route.Table(nil).WithSNSAttributes(map[string]string{route.RawMessageDelivery: "false"})} {
-		if err := c.bind(&metadata.Binding{Source: "t.fifo", Destination: "many", Arguments: arguments}); !errors.Is(err, broker.ErrInvalidArgument) {
+		err := c.bind(&metadata.Binding{Source: "t.fifo", Destination: "many", Arguments: arguments})
+		if !errors.Is(err, broker.ErrInvalidArgument) {
 			t.Errorf("a binding with %q: %v", arguments, err)
 		}
 	}
 	c.log("one", 1, []byte(kinesisAttributes))
 	subscription := elements(c.ok("Subscribe", subscribing(arn, "one")...), "SubscriptionArn")[0]
 	grown := broker.Await(func(done func(error)) {
-		c.broker.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "one", Partitions: 2}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		c.broker.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "one", Partitions: 2}},
+			false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 	if split := c.reshard("one", 2); !errors.Is(grown, broker.ErrInvalidPartitions) || !errors.Is(split, broker.ErrInvalidPartitions) {
 		t.Errorf("adding a partition: %v; splitting: %v", grown, split)

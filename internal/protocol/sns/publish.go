@@ -42,7 +42,8 @@ func publishError(topic *route.Exchange, result sns.Notified, err error) error {
 		return err
 	}
 	if refusal, ok := errors.AsType[*aws.Error](ofBroker(err)); ok && topic.FIFO {
-		return refusal.Say("%s. Some queues may have the message, and a retry after five minutes repeats it there.", strings.TrimSuffix(refusal.Message, "."))
+		return refusal.Say("%s. Some queues may have the message, and a retry after five minutes repeats it there.",
+			strings.TrimSuffix(refusal.Message, "."))
 	}
 	if !errors.Is(err, broker.ErrRejected) {
 		return err
@@ -61,7 +62,8 @@ func (r *request) notification(m *message) (sns.Notification, error) {
 		Subject: string(m.Subject), Region: r.Region,
 	}
 	for i, a := range m.Attributes {
-		if n.Attributes[i] = (sqsmessage.Attribute{Name: a.Name, Type: a.Value.DataType, Value: a.Value.StringValue}); sqsmessage.IsBinary(a.Value.DataType) {
+		n.Attributes[i] = sqsmessage.Attribute{Name: a.Name, Type: a.Value.DataType, Value: a.Value.StringValue}
+		if sqsmessage.IsBinary(a.Value.DataType) {
 			n.Attributes[i].Value = a.Value.BinaryValue
 		}
 	}
@@ -139,7 +141,8 @@ func publishHere(b *broker.Broker, topic *route.Exchange, entries []pendingEntry
 	for i := range entries {
 		e := &entries[i]
 		if p := latest[string(e.message.Group)]; p != nil && e.err == nil {
-			if p.answered.Wait(); p.err != nil {
+			p.answered.Wait()
+			if p.err != nil {
 				e.err = aws.ErrUnavailable.Say("An earlier entry of the same message group has failed; publish this one again after it.")
 			}
 		}

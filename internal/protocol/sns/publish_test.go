@@ -17,7 +17,9 @@ const raw = "RawMessageDelivery=True"
 
 func attributed(topic, body, name, dataType, value string) []string {
 	const entry = "MessageAttributes.entry.1."
-	return []string{topic, "Message=" + body, entry + "Name=" + name, entry + "Value.DataType=" + dataType, entry + "Value.StringValue=" + value}
+	return []string{
+		topic, "Message=" + body, entry + "Name=" + name, entry + "Value.DataType=" + dataType, entry + "Value.StringValue=" + value,
+	}
 }
 
 func TestPublishFiltersAndWraps(t *testing.T) {
@@ -42,7 +44,8 @@ func TestPublishFiltersAndWraps(t *testing.T) {
 		MessageAttributes                                           map[string]struct{ Type, Value string }
 	}
 	body := c.bodies("wrapped")[0]
-	if err := json.Unmarshal([]byte(body), &e); err != nil || e.Type != "Notification" || e.MessageID != id || e.TopicArn != topicPrefix+"events" ||
+	err := json.Unmarshal([]byte(body), &e)
+	if err != nil || e.Type != "Notification" || e.MessageID != id || e.TopicArn != topicPrefix+"events" ||
 		e.Subject != "s" || e.Message != "<ü>" || e.SigningCertURL == "" || fmt.Sprint(e.MessageAttributes) != "map[n:{Number 10}]" {
 		t.Errorf("the envelope of %s is %s: %v", id, body, err)
 	}
@@ -81,7 +84,8 @@ func batch(topic, group string, bodies ...string) []string {
 	all := []string{topic}
 	for i, body := range bodies {
 		entry := fmt.Sprintf("PublishBatchRequestEntries.member.%d.", i+1)
-		if all = append(all, fmt.Sprint(entry, "Id=e", i), entry+"Message="+body); group != "" {
+		all = append(all, fmt.Sprint(entry, "Id=e", i), entry+"Message="+body)
+		if group != "" {
 			all = append(all, entry+"MessageGroupId="+group)
 		}
 	}
@@ -95,7 +99,8 @@ func TestFailedEntryHoldsBackItsGroup(t *testing.T) {
 	c.subscribe(fifo, "q.fifo", raw)
 	c.ok("PublishBatch", batch(topic, "g", "a", "\x01", "c")...)
 	c.holds("q", "a", "c")
-	if codes := elements(c.ok("PublishBatch", batch(fifo, "g", "a", "\x01", "c")...), "Code"); !slices.Equal(codes, []string{"InvalidParameter", "ServiceUnavailable"}) {
+	codes := elements(c.ok("PublishBatch", batch(fifo, "g", "a", "\x01", "c")...), "Code")
+	if !slices.Equal(codes, []string{"InvalidParameter", "ServiceUnavailable"}) {
 		t.Errorf("the failures are %q", codes)
 	}
 	c.holds("q.fifo", "a")

@@ -26,7 +26,8 @@ func TestErrorNamesTheRefusingQueue(t *testing.T) {
 			for i := range 40 { // the full queue shares its shard with earlier and later ones
 				queue := fmt.Sprint("q", i)
 				c.queue(queue, func(s *queues.QueueSettings) {
-					if s.MaxLength, s.Overflow = 9, queues.RejectPublish; i == 20 {
+					s.MaxLength, s.Overflow = 9, queues.RejectPublish
+					if i == 20 {
 						s.MaxLength = 1
 					}
 				})
@@ -71,7 +72,8 @@ func TestCostlyMessageReachesNoQueue(t *testing.T) {
 	topic := c.topic("t")
 	c.subscribe(topic, "all", raw)
 	for i := range 8 {
-		c.subscribe(topic, fmt.Sprint("q", i), "FilterPolicyScope=MessageBody", `FilterPolicy={"a":[`+strings.Repeat(`{"wildcard":"*x*"},`, 149)+`1]}`)
+		c.subscribe(topic, fmt.Sprint("q", i),
+			"FilterPolicyScope=MessageBody", `FilterPolicy={"a":[`+strings.Repeat(`{"wildcard":"*x*"},`, 149)+`1]}`)
 	}
 	body := `{"a":"` + strings.Repeat("y", 250_000) + `"}`
 	c.want("Invalid parameter: the filter policies need too many comparisons", "Publish", topic, "Message="+body)

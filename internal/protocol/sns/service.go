@@ -185,7 +185,8 @@ func pageOf[T any](all []T, token string, key func(T) string) (page []T, next st
 	if token != "" && token != tokenOf(after) {
 		return nil, "", invalid("NextToken: it must be one that an earlier page has returned")
 	}
-	if page = slices.DeleteFunc(all, func(item T) bool { return key(item) <= after }); len(page) <= maxListed {
+	page = slices.DeleteFunc(all, func(item T) bool { return key(item) <= after })
+	if len(page) <= maxListed {
 		return page, "", nil
 	}
 	return page[:maxListed], tokenOf(key(page[maxListed-1])), nil

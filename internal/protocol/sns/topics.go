@@ -89,9 +89,14 @@ func (r *request) listTopics(in *listInput) (*listTopicsOutput, error) {
 func (r *request) getTopicAttributes(*onTopic) (*attributesOutput, error) {
 	set, arn, account := r.topic.Attributes(), r.arnOf(r.topic), aws.AccountOf(r.topic.Tenant)
 	all := map[string]string{
-		"TopicArn": arn, "Owner": account, "DisplayName": "", "Policy": fmt.Sprintf(defaultPolicy, arn, account),
+		"TopicArn":                arn,
+		"Owner":                   account,
+		"DisplayName":             "",
+		"Policy":                  fmt.Sprintf(defaultPolicy, arn, account),
 		"EffectiveDeliveryPolicy": cmp.Or(set["DeliveryPolicy"], defaultDeliveryPolicy),
-		"SubscriptionsConfirmed":  strconv.Itoa(len(r.Broker.SNS.Subscriptions(r.topic))), "SubscriptionsPending": "0", "SubscriptionsDeleted": "0",
+		"SubscriptionsConfirmed":  strconv.Itoa(len(r.Broker.SNS.Subscriptions(r.topic))),
+		"SubscriptionsPending":    "0",
+		"SubscriptionsDeleted":    "0",
 	}
 	if r.topic.FIFO {
 		all[route.ContentBasedDeduplication] = "false"

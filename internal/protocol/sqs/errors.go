@@ -19,15 +19,23 @@ var (
 		Type: "QueueDoesNotExist", Code: legacy + "NonExistentQueue",
 		Message: "The specified queue does not exist.", InQuery: "The specified queue does not exist for this wsdl version.",
 	}
-	errQueueExists    = &aws.Error{Type: "QueueNameExists", Code: "QueueAlreadyExists"}
-	errDeletedLately  = &aws.Error{Type: "QueueDeletedRecently", Code: legacy + "QueueDeletedRecently", Message: "You must wait 60 seconds after deleting a queue before you can create another with the same name."}
-	errPurgedLately   = &aws.Error{Type: "PurgeQueueInProgress", Code: legacy + "PurgeQueueInProgress", Status: 403}
-	errUnsupported    = &aws.Error{Type: "UnsupportedOperation", Code: legacy + "UnsupportedOperation"}
-	errEmptyBatch     = &aws.Error{Type: "EmptyBatchRequest", Code: legacy + "EmptyBatchRequest"}
-	errLongBatch      = &aws.Error{Type: "BatchRequestTooLong", Code: legacy + "BatchRequestTooLong"}
-	errManyEntries    = &aws.Error{Type: "TooManyEntriesInBatchRequest", Code: legacy + "TooManyEntriesInBatchRequest"}
-	errSameEntryID    = &aws.Error{Type: "BatchEntryIdsNotDistinct", Code: legacy + "BatchEntryIdsNotDistinct"}
-	errEntryID        = &aws.Error{Type: "InvalidBatchEntryId", Code: legacy + "InvalidBatchEntryId", Message: "A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long."}
+	errQueueExists   = &aws.Error{Type: "QueueNameExists", Code: "QueueAlreadyExists"}
+	errDeletedLately = &aws.Error{
+		Type:    "QueueDeletedRecently",
+		Code:    legacy + "QueueDeletedRecently",
+		Message: "You must wait 60 seconds after deleting a queue before you can create another with the same name.",
+	}
+	errPurgedLately = &aws.Error{Type: "PurgeQueueInProgress", Code: legacy + "PurgeQueueInProgress", Status: 403}
+	errUnsupported  = &aws.Error{Type: "UnsupportedOperation", Code: legacy + "UnsupportedOperation"}
+	errEmptyBatch   = &aws.Error{Type: "EmptyBatchRequest", Code: legacy + "EmptyBatchRequest"}
+	errLongBatch    = &aws.Error{Type: "BatchRequestTooLong", Code: legacy + "BatchRequestTooLong"}
+	errManyEntries  = &aws.Error{Type: "TooManyEntriesInBatchRequest", Code: legacy + "TooManyEntriesInBatchRequest"}
+	errSameEntryID  = &aws.Error{Type: "BatchEntryIdsNotDistinct", Code: legacy + "BatchEntryIdsNotDistinct"}
+	errEntryID      = &aws.Error{
+		Type:    "InvalidBatchEntryId",
+		Code:    legacy + "InvalidBatchEntryId",
+		Message: "A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long.",
+	}
 	errAttributeName  = &aws.Error{Type: "InvalidAttributeName"}
 	errAttributeValue = &aws.Error{Type: "InvalidAttributeValue"}
 	errContents       = &aws.Error{Type: "InvalidMessageContents", Message: sqsmessage.InvalidCharacters}

@@ -67,7 +67,15 @@ func (e *memoryEngine) Create(_ shard.Client, tenant, name string, c *Config) (Q
 		return q, false, nil
 	}
 	e.next++
-	q := &memoryQueue{e: e, tenant: tenant, name: name, id: e.next, config: c, once: map[[16]byte]record.Offset{}, arrived: make(chan struct{})}
+	q := &memoryQueue{
+		e:       e,
+		tenant:  tenant,
+		name:    name,
+		id:      e.next,
+		config:  c,
+		once:    map[[16]byte]record.Offset{},
+		arrived: make(chan struct{}),
+	}
 	e.queues[tenant+"/"+name] = q
 	return q, true, nil
 }
@@ -234,7 +242,8 @@ func (q *memoryQueue) Accept(leases []queues.LeaseID, strict bool) []error {
 		if errors.Is(err, broker.ErrLeaseOver) && !strict {
 			err = nil
 		}
-		if each[i] = err; err == nil {
+		each[i] = err
+		if err == nil {
 			m.deleted = true
 		}
 	}

@@ -154,7 +154,8 @@ func (r *request) settleMove() {
 	id, moved := m.ID, p.Left-m.Before
 	_ = r.queue.Change(r.Call, func(c *Config) error { // on failure the next request retries
 		if m := c.moving(); m != nil && m.ID == id {
-			if m.Ended, m.Moved = moveCompleted, moved; p.Lost {
+			m.Ended, m.Moved = moveCompleted, moved
+			if p.Lost {
 				m.Ended, m.Failed = moveFailed, errNoQueue.Code
 			}
 		}
@@ -168,7 +169,8 @@ func (r *request) listMoves(in *listMovesInput) (*listMovesOutput, error) {
 	}
 	most := int64(1)
 	if in.MaxResults != nil {
-		if most = *in.MaxResults; most < 1 || most > maxMoves {
+		most = *in.MaxResults
+		if most < 1 || most > maxMoves {
 			return nil, invalid("MaxResults", most, "Must be between 1 and 10, if provided.")
 		}
 	}
@@ -179,7 +181,13 @@ func (r *request) listMoves(in *listMovesInput) (*listMovesOutput, error) {
 			break
 		}
 		t := moveTask{
-			Status: m.Ended, SourceArn: in.SourceArn, DestinationArn: m.Destination, Moved: m.Moved, ToMove: &m.ToMove, Started: m.Started, FailureReason: m.Failed,
+			Status:         m.Ended,
+			SourceArn:      in.SourceArn,
+			DestinationArn: m.Destination,
+			Moved:          m.Moved,
+			ToMove:         &m.ToMove,
+			Started:        m.Started,
+			FailureReason:  m.Failed,
 		}
 		if m.Rate > 0 {
 			t.PerSecond = &m.Rate

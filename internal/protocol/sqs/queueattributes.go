@@ -186,7 +186,8 @@ func (c *Config) set(all []queueAttribute, creating bool) error {
 		if err := c.check(a, creating); err != nil {
 			return err
 		}
-		if c.Attributes[a.Name] = a.Value; a.Value == "" {
+		c.Attributes[a.Name] = a.Value
+		if a.Value == "" {
 			delete(c.Attributes, a.Name)
 		}
 	}
@@ -254,7 +255,8 @@ func (r *request) tolerateProtections(all []queueAttribute) error {
 func (r *request) shownConfig(q Queue) *Config {
 	c := q.Config()
 	if r.Strict() {
-		if c = c.Clone(); c.Attributes == nil {
+		c = c.Clone()
+		if c.Attributes == nil {
 			c.Attributes = map[string]string{}
 		}
 		c.Attributes[managedKey] = "false"

@@ -11,17 +11,20 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 	c := r.queue.Config()
 	most, wait, visible := int64(1), c.Number(receiveWait), c.Number(visibilityTimeout)
 	if in.Max != nil {
-		if most = *in.Max; most < 1 || most > maxBatch {
+		most = *in.Max
+		if most < 1 || most > maxBatch {
 			return nil, invalid("MaxNumberOfMessages", most, "Must be between 1 and 10, if provided.")
 		}
 	}
 	if in.WaitTimeSeconds != nil {
-		if wait = *in.WaitTimeSeconds; wait < 0 || wait > maxWait {
+		wait = *in.WaitTimeSeconds
+		if wait < 0 || wait > maxWait {
 			return nil, invalid("WaitTimeSeconds", wait, "Must be >= 0 and <= 20, if provided.")
 		}
 	}
 	if in.VisibilityTimeout != nil {
-		if visible = *in.VisibilityTimeout; visible < 0 || visible > maxVisibility {
+		visible = *in.VisibilityTimeout
+		if visible < 0 || visible > maxVisibility {
 			return nil, invalid(visibilityTimeout, visible, "Must be between 0 and 43200, if provided.")
 		}
 	}
@@ -65,7 +68,8 @@ func (r *request) receiveReserved(spec *Receive) (got []queues.Delivery, err err
 		return nil, err
 	}
 	now.Wait = 0
-	if got, err = r.queue.Receive(r.Context, &now); err != nil || len(got) > 0 || spec.Wait == 0 {
+	got, err = r.queue.Receive(r.Context, &now)
+	if err != nil || len(got) > 0 || spec.Wait == 0 {
 		return got, err
 	}
 	r.ReleaseMessages()

@@ -117,7 +117,14 @@ func (r *request) outgoing(e *sendEntry) (m Outgoing, err error) {
 	case !c.FIFO():
 		m.Delay = *d * 1000
 	}
-	stored := sqsmessage.Message{Body: e.Body, Attributes: attributes, Group: e.GroupID, Deduplication: id, Trace: header, Sender: r.Caller.Name}
+	stored := sqsmessage.Message{
+		Body:          e.Body,
+		Attributes:    attributes,
+		Group:         e.GroupID,
+		Deduplication: id,
+		Trace:         header,
+		Sender:        r.Caller.Name,
+	}
 	m.Record = stored.Record(r.now())
 	if id != nil {
 		m.DedupKey = deduplicationKey(c, e.GroupID, id)
@@ -136,7 +143,8 @@ func (r *request) deduplication(e *sendEntry) ([]byte, error) {
 	case e.DeduplicationID != nil && !isID(e.DeduplicationID):
 		return nil, notID("MessageDeduplicationId", e.DeduplicationID)
 	case e.DeduplicationID != nil && !c.FIFO():
-		return nil, invalid("MessageDeduplicationId", string(e.DeduplicationID), "The request includes a parameter that is not valid for this queue type.")
+		return nil, invalid("MessageDeduplicationId", string(e.DeduplicationID),
+			"The request includes a parameter that is not valid for this queue type.")
 	case e.DeduplicationID != nil || !c.FIFO():
 		return e.DeduplicationID, nil
 	case c.Get(contentBased) != "true":

@@ -110,7 +110,8 @@ func (r *request) find(queueURL string, need access.Action) error {
 	if err := r.allowed(need, name); err != nil {
 		return err
 	}
-	if r.queue = r.lookup(tenant, name); r.queue == nil {
+	r.queue = r.lookup(tenant, name)
+	if r.queue == nil {
 		return r.noQueue(name)
 	}
 	return nil

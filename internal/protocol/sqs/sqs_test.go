@@ -226,11 +226,14 @@ func TestMessages(t *testing.T) {
 	if sent["MD5OfMessageBody"] != "3d6b824fd8c1520e9a047d21fee6fb1f" || sent["MD5OfMessageAttributes"] != "adb59cd4678ea5a855436b949cd07ab6" {
 		t.Errorf("sent: %v", sent)
 	}
-	batch := c.must("SendMessageBatch", `{"QueueUrl":"`+standard+`","Entries":[{"Id":"a","MessageBody":"x"},{"Id":"b","MessageBody":""},{"Id":"c","MessageBody":"y","DelaySeconds":9}]}`)
-	if failed := batch["Failed"].([]any); len(failed) != 1 || failed[0].(map[string]any)["Id"] != "b" || failed[0].(map[string]any)["Code"] != "MissingParameter" {
+	batch := c.must("SendMessageBatch",
+		`{"QueueUrl":"`+standard+`","Entries":[{"Id":"a","MessageBody":"x"},{"Id":"b","MessageBody":""},{"Id":"c","MessageBody":"y","DelaySeconds":9}]}`)
+	failed := batch["Failed"].([]any)
+	if len(failed) != 1 || failed[0].(map[string]any)["Id"] != "b" || failed[0].(map[string]any)["Code"] != "MissingParameter" {
 		t.Errorf("batch: %v", batch)
 	}
-	got := c.must("ReceiveMessage", `{"QueueUrl":"`+standard+`","MaxNumberOfMessages":10,"AttributeNames":["AWSTraceHeader"],"MessageSystemAttributeNames":["ApproximateReceiveCount"],"MessageAttributeNames":["My.*"]}`)["Messages"].([]any)
+	got := c.must("ReceiveMessage",
+		`{"QueueUrl":"`+standard+`","MaxNumberOfMessages":10,"AttributeNames":["AWSTraceHeader"],"MessageSystemAttributeNames":["ApproximateReceiveCount"],"MessageAttributeNames":["My.*"]}`)["Messages"].([]any)
 	if len(got) != 2 {
 		t.Fatalf("received: %v", got)
 	}
@@ -249,7 +252,12 @@ func TestMessages(t *testing.T) {
 	for range 2 { // the second time it is gone, which is no error
 		c.must("DeleteMessage", `{"QueueUrl":"`+standard+`","ReceiptHandle":"`+handle+`"}`)
 	}
-	c.refused("ChangeMessageVisibility", `{"QueueUrl":"`+standard+`","ReceiptHandle":"`+handle+`","VisibilityTimeout":60}`, "InvalidParameterValue", "Message does not exist")
+	c.refused(
+		"ChangeMessageVisibility",
+		`{"QueueUrl":"`+standard+`","ReceiptHandle":"`+handle+`","VisibilityTimeout":60}`,
+		"InvalidParameterValue",
+		"Message does not exist",
+	)
 	c.must("CreateQueue", `{"QueueName":"other"}`)
 	c.refused("DeleteMessage", `{"QueueUrl":"http://x/000000000000/other","ReceiptHandle":"`+handle+`"}`, "ReceiptHandleIsInvalid", "")
 	if empty := c.must("ReceiveMessage", `{"QueueUrl":"`+standard+`"}`); len(empty) != 0 {
@@ -295,7 +303,8 @@ func TestEveryActionAsks(t *testing.T) {
 		if a.Name == "ListQueues" || a.Name == "CreateQueue" {
 			continue
 		}
-		_, code, _ := c.ask(a.Name, `{"QueueUrl":"`+standard+`","QueueName":"jobs","SourceArn":"`+arn+`","TaskHandle":"`+handleOf(new(Move), arn)+`"}`)
+		_, code, _ := c.ask(a.Name,
+			`{"QueueUrl":"`+standard+`","QueueName":"jobs","SourceArn":"`+arn+`","TaskHandle":"`+handleOf(new(Move), arn)+`"}`)
 		if code != "AccessDenied" {
 			t.Errorf("%s answers %q to somebody who may not", a.Name, code)
 		}

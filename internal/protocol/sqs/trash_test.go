@@ -9,7 +9,10 @@ import (
 )
 
 func TestDeletedQueueIsGone(t *testing.T) {
-	c := &client{t: t, handler: aws.New(aws.Options{Services: []aws.Service{New(Options{Engine: Over(brokertest.Running(t)), Access: access.Policy{}})}})}
+	c := &client{
+		t:       t,
+		handler: aws.New(aws.Options{Services: []aws.Service{New(Options{Engine: Over(brokertest.Running(t)), Access: access.Policy{}})}}),
+	}
 	c.create("gone")
 	c.must("SendMessage", `{"QueueUrl":"gone","MessageBody":"x"}`)
 	c.must("DeleteQueue", `{"QueueUrl":"gone"}`)

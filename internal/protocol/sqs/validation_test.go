@@ -65,7 +65,8 @@ func TestSpellingOfAttributes(t *testing.T) {
 	c.must("SendMessage", `{"QueueUrl":"`+fifo+`","MessageBody":"x","MessageGroupId":"a"}`)
 
 	// Store the policy without canonicalizing it, as an earlier release did.
-	if err := c.engine.Queue("", "jobs.fifo").Change(nil, func(c *Config) error { c.Attributes[policy] = `{ "Id": "a b" }`; return nil }); err != nil {
+	err := c.engine.Queue("", "jobs.fifo").Change(nil, func(c *Config) error { c.Attributes[policy] = `{ "Id": "a b" }`; return nil })
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.create("jobs.fifo", exact...)
@@ -83,7 +84,12 @@ func TestEncryptionAttributes(t *testing.T) {
 	c.create("jobs", reusePeriod, "300")
 	c.create("jobs", managedKey, "true")
 	c.shows(standard, managedKey, "false")
-	c.refused("SetQueueAttributes", `{"QueueUrl":"`+standard+`",`+attributes(masterKey, "k", managedKey, "true")+`}`, "InvalidAttributeName", "one type of server-side encryption")
+	c.refused(
+		"SetQueueAttributes",
+		`{"QueueUrl":"`+standard+`",`+attributes(masterKey, "k", managedKey, "true")+`}`,
+		"InvalidAttributeName",
+		"one type of server-side encryption",
+	)
 	c.set(standard, masterKey, "k")
 	c.shows(standard, masterKey, "k", managedKey, "false", reusePeriod, "300")
 	c.create("jobs", masterKey, "k", managedKey, "false")
@@ -112,7 +118,8 @@ func TestRedrivePolicyIsCheckedWhenItIsSet(t *testing.T) {
 	c.refused("CreateQueue", `{"QueueName":"other",`+attributes(redrivePolicy, redrive)+`}`, "InvalidParameterValue", "does not allow")
 	c.must("DeleteQueue", `{"QueueUrl":"http://x/000000000000/dead"}`)
 	c.set(standard, visibilityTimeout, "5")
-	c.refused("SetQueueAttributes", `{"QueueUrl":"`+standard+`",`+attributes(redrivePolicy, redrive)+`}`, "InvalidParameterValue", "does not exist")
+	c.refused("SetQueueAttributes", `{"QueueUrl":"`+standard+`",`+attributes(redrivePolicy, redrive)+`}`,
+		"InvalidParameterValue", "does not exist")
 }
 
 // receiveOne returns the next message of the standard queue, as JSON.

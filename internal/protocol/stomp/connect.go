@@ -85,7 +85,8 @@ func (c *connection) login(h *head) (err error) {
 		return err
 	}
 	vhost := cmp.Or(string(h.get("host")), metadata.DefaultTenant)
-	if err = c.Open(vhost); err != nil && !c.Broker().Metadata.Tenant(vhost) { // many clients send the server's name
+	err = c.Open(vhost)
+	if err != nil && !c.Broker().Metadata.Tenant(vhost) { // many clients send the server's name
 		return refusal.New(refusal.NotAllowed, "%s; the header 'host' names a vhost, such as /", refusal.Of(err).Text)
 	}
 	return err

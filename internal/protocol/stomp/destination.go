@@ -87,7 +87,8 @@ func appendDestination(b, exchange, key []byte) []byte {
 	case bytes.Equal(exchange, topicExchange):
 		return appendName(append(b, toTopic...), key)
 	}
-	if b = appendName(append(b, toExchange...), exchange); len(key) > 0 {
+	b = appendName(append(b, toExchange...), exchange)
+	if len(key) > 0 {
 		b = appendName(append(b, '/'), key)
 	}
 	return b

@@ -43,7 +43,8 @@ func (h *head) parse(b []byte) (size int, err error) {
 			return 0, nil
 		}
 		size += len(line) + 1
-		switch line = bytes.TrimSuffix(line, []byte{'\r'}); {
+		line = bytes.TrimSuffix(line, []byte{'\r'})
+		switch {
 		case lines == 0:
 			h.command = line
 		case len(line) == 0:
@@ -98,7 +99,8 @@ func (h *head) unescape(text []byte) ([]byte, error) {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if c == '\\' {
-			if i++; i == len(text) || strings.IndexByte(escapes, text[i]) < 0 {
+			i++
+			if i == len(text) || strings.IndexByte(escapes, text[i]) < 0 {
 				return nil, malformed(`a header has an unknown escape; write a backslash as \\`)
 			}
 			c = escaped[strings.IndexByte(escapes, text[i])]

@@ -15,15 +15,19 @@ const persistent = 2
 
 // textHeaders name the text properties, in the order of textsOf.
 var (
-	textHeaders = [...]string{"content-type", "content-encoding", "correlation-id", "reply-to", "expiration", "amqp-message-id", "type", "user-id", "app-id"}
-	textFlags   = [...]uint16{
+	textHeaders = [...]string{
+		"content-type", "content-encoding", "correlation-id", "reply-to", "expiration", "amqp-message-id", "type", "user-id", "app-id",
+	}
+	textFlags = [...]uint16{
 		field.HasContentType, field.HasContentEncoding, field.HasCorrelationID, field.HasReplyTo, field.HasExpiration,
 		field.HasMessageID, field.HasType, field.HasUserID, field.HasAppID,
 	}
 )
 
 func textsOf(p *field.Properties) [len(textHeaders)]*[]byte {
-	return [...]*[]byte{&p.ContentType, &p.ContentEncoding, &p.CorrelationID, &p.ReplyTo, &p.Expiration, &p.MessageID, &p.Type, &p.UserID, &p.AppID}
+	return [...]*[]byte{
+		&p.ContentType, &p.ContentEncoding, &p.CorrelationID, &p.ReplyTo, &p.Expiration, &p.MessageID, &p.Type, &p.UserID, &p.AppID,
+	}
 }
 
 // readProperties adds the headers of a SEND to p, which then aliases them.

@@ -54,7 +54,8 @@ func (ch *channel) AppendConfirm(b []byte, confirm rabbit.Confirm) []byte {
 	switch {
 	case r.refused != nil:
 	case confirm.Outcome == rabbit.Refused:
-		if r.refused = confirm.Reason; len(r.waiting) > 0 && r.waiting[0].number == confirm.First {
+		r.refused = confirm.Reason
+		if len(r.waiting) > 0 && r.waiting[0].number == confirm.First {
 			r.refusedID = r.waiting[0].id
 		}
 		c.Post(c.closeIfUnconfirmed)
@@ -71,7 +72,8 @@ func (ch *channel) AppendConfirm(b []byte, confirm rabbit.Confirm) []byte {
 // rabbit.ErrClosed if the connection has ended, as it does unless all messages have succeeded.
 func (c *connection) catchUp() error {
 	c.publisher.AwaitConfirms()
-	if c.closeIfUnconfirmed(); c.Phase() == rabbit.Closing {
+	c.closeIfUnconfirmed()
+	if c.Phase() == rabbit.Closing {
 		return rabbit.ErrClosed
 	}
 	return nil

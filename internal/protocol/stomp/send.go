@@ -66,8 +66,11 @@ func (c *connection) continueSend(b []byte) (n int, err error) {
 	}
 	if counted {
 		b, _, err = s.ch.AddBody(b)
-	} else if b, err = s.ch.Collect(b); err == nil && !s.incomplete {
-		err = s.ch.Announce(len(b), s.properties)
+	} else {
+		b, err = s.ch.Collect(b)
+		if err == nil && !s.incomplete {
+			err = s.ch.Announce(len(b), s.properties)
+		}
 	}
 	if err != nil || s.incomplete {
 		return n, err
@@ -95,7 +98,8 @@ func (c *connection) route(h *head) error {
 	if err := c.prepareSend(h, to, p); err != nil {
 		return err
 	}
-	if s.ch = c.publisher; s.tx != nil {
+	s.ch = c.publisher
+	if s.tx != nil {
 		s.ch = s.tx.ch
 	}
 	s.properties = p.AppendTo(reuse(s.properties))

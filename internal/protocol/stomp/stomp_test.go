@@ -98,7 +98,13 @@ func TestFramesInPieces(t *testing.T) {
 	c := stompclient.New(t, l.Pipe("", false))
 	c.Ask("STOMP", "CONNECTED")
 	c.Ask("SUBSCRIBE|destination:q|receipt:1", "RECEIPT")
-	for _, x := range []struct{ head, body, piece int }{{0, 2, 1}, {0, smallFrame, 1}, {smallFrame, 0, 1}, {smallFrame, 2, 1}, {maxHead - 100, maxMessage, 9999}} {
+	for _, x := range []struct{ head, body, piece int }{
+		{0, 2, 1},
+		{0, smallFrame, 1},
+		{smallFrame, 0, 1},
+		{smallFrame, 2, 1},
+		{maxHead - 100, maxMessage, 9999},
+	} {
 		text, binary := strings.Repeat("ab", x.body/2), strings.Repeat("\x00\n", x.body/2)
 		for rest, body := range map[string]string{"\r\n" + text: text, fmt.Sprintf("content-length:%d\r\n\r\n%s", x.body, binary): binary} {
 			for to, answer := range map[string]string{"q": "MESSAGE||" + body, "/bad/q": "ERROR|message:Unknown destination"} {
@@ -183,7 +189,8 @@ func FuzzOutput(f *testing.F) {
 		b := appendBody(new(connection).appendProperties([]byte("MESSAGE\n"), p.AppendTo(nil)), body)
 		var h head
 		n, err := h.parse(b)
-		if got := h.headers; err != nil || h.length != len(body) || string(b[n:]) != body+frameEnd || len(got) > 1 && string(got[0].value) != value {
+		got := h.headers
+		if err != nil || h.length != len(body) || string(b[n:]) != body+frameEnd || len(got) > 1 && string(got[0].value) != value {
 			t.Fatalf("%q: %v", b, err)
 		}
 		if n := FrameLength(appendReceipt(b, []byte("1"))); n != len(b) {

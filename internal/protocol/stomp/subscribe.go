@@ -141,7 +141,8 @@ func (c *connection) subscribeToExchange(s *subscription, h *head, from destinat
 	if err != nil {
 		return err
 	}
-	if err = c.Request(true, func() error { return c.Bind(binding) }); err == nil {
+	err = c.Request(true, func() error { return c.Bind(binding) })
+	if err == nil {
 		err = c.consume(s, h.get("receipt"))
 	}
 	if err != nil && created { // auto-delete applies only after a first consumer
@@ -231,7 +232,8 @@ func (ch *channel) Cancelled(_ *rabbit.Subscription, reason error) {
 func (ch *channel) AppendDelivery(b []byte, _ *rabbit.Subscription, d *message.Delivery, tag uint64) []byte {
 	c, s := ch.conn, ch.subscription
 	m := c.presenter.Present(d)
-	if b = append(b, "MESSAGE\n"...); s.id != nil {
+	b = append(b, "MESSAGE\n"...)
+	if s.id != nil {
 		b = appendHeader(b, "subscription", s.id)
 	}
 	c.text = appendDestination(c.text[:0], m.Exchange, m.Key)

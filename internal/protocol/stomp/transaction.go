@@ -56,7 +56,8 @@ func (c *connection) deferAck(tx *transaction, a ack, receipt []byte) error {
 func (c *connection) deferReceipt(tx *transaction, id []byte) error {
 	before := len(tx.receipts)
 	tx.receipts = appendReceipt(tx.receipts, id)
-	if c.deferred += len(tx.receipts) - before; c.deferred > maxDeferred {
+	c.deferred += len(tx.receipts) - before
+	if c.deferred > maxDeferred {
 		return fatal("Bad transaction", "the acknowledgements and receipts of open transactions exceed %d bytes; commit more often", maxDeferred)
 	}
 	return nil

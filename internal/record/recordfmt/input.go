@@ -84,7 +84,8 @@ func newSource(in io.Reader, format string, doubt func(string), unixLines func(i
 		} else {
 			in = unixLines(in)
 		}
-		if s.lines = strings.Count(all, "\n") == 1; s.lines {
+		s.lines = strings.Count(all, "\n") == 1
+		if s.lines {
 			s.unit = "line"
 		}
 	}

@@ -18,7 +18,8 @@ func TestLinesOfWhiteSpaceAreSkipped(t *testing.T) {
 		var got string
 		for err == nil {
 			var r Record
-			if err = source.Next(&r); err == nil {
+			err = source.Next(&r)
+			if err == nil {
 				got += string(r.Key) + "=" + string(r.Value) + "|"
 			}
 		}

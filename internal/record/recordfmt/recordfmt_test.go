@@ -59,8 +59,16 @@ func TestNullIsTold(t *testing.T) {
 
 func TestBadFormats(t *testing.T) {
 	for format, want := range map[string]string{
-		`%q`: "%q is not known", `100%`: "at the end", `\`: "backslash at the end", `\q`: "no escape", `\xg1`: "hexadecimal",
-		`%k{gzip}`: "does not take {gzip}", `%k{hex`: "closing brace", `%h`: "%h needs a format", `%o{hex}`: "does not take", `%d{go[}`: "does not take",
+		`%q`:       "%q is not known",
+		`100%`:     "at the end",
+		`\`:        "backslash at the end",
+		`\q`:       "no escape",
+		`\xg1`:     "hexadecimal",
+		`%k{gzip}`: "does not take {gzip}",
+		`%k{hex`:   "closing brace",
+		`%h`:       "%h needs a format",
+		`%o{hex}`:  "does not take",
+		`%d{go[}`:  "does not take",
 	} {
 		if _, err := Parse(format); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", format, err, want)

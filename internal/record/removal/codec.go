@@ -16,7 +16,13 @@ func (l *Ledger) AppendTo(dst []byte) []byte {
 
 // ReadLedger reads what AppendTo wrote.
 func ReadLedger(r *codec.Reader) *Ledger {
-	return &Ledger{removed: readCounts(r), noMessage: natural(r), redriven: natural(r), undeliverableAt: record.LogTime(natural(r)), history: readHistory(r)}
+	return &Ledger{
+		removed:         readCounts(r),
+		noMessage:       natural(r),
+		redriven:        natural(r),
+		undeliverableAt: record.LogTime(natural(r)),
+		history:         readHistory(r),
+	}
 }
 
 // AccountFields describes an Account in a message between nodes.

@@ -175,7 +175,13 @@ type Account struct {
 // It shares no memory with the ledger. A nil ledger is empty.
 func (l *Ledger) Account(end record.Offset, held int64) Account {
 	l = l.Clone()
-	a := Account{Received: int64(end) - l.noMessage + l.redriven, Held: held, Removed: l.removed, UndeliverableAt: l.undeliverableAt, History: l.history}
+	a := Account{
+		Received:        int64(end) - l.noMessage + l.redriven,
+		Held:            held,
+		Removed:         l.removed,
+		UndeliverableAt: l.undeliverableAt,
+		History:         l.history,
+	}
 	a.Acknowledged = a.Received - held - a.Removed.Total()
 	return a
 }

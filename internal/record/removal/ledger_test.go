@@ -65,7 +65,8 @@ func FuzzLedger(f *testing.F) {
 		if r.Close() != nil {
 			return
 		}
-		if r = codec.NewReader(got.AppendTo(nil)); !reflect.DeepEqual(ReadLedger(&r), got) {
+		r = codec.NewReader(got.AppendTo(nil))
+		if !reflect.DeepEqual(ReadLedger(&r), got) {
 			t.Fatalf("%+v is not read back", got)
 		}
 	})

@@ -29,7 +29,9 @@ const (
 	avroUnion
 )
 
-var avroKindNames = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string", "record", "enum", "fixed", "array", "map", "union"}
+var avroKindNames = []string{
+	"null", "boolean", "int", "long", "float", "double", "bytes", "string", "record", "enum", "fixed", "array", "map", "union",
+}
 
 // avroType is one type of an Avro schema. All uses of a named type share one avroType, so types
 // may form cycles.
@@ -318,7 +320,8 @@ func (p *avroParser) parseNamed(t *avroType, namespace string) error {
 		return p.parseSymbols(t)
 	default:
 		var found bool
-		if t.size, found = intAt(n, "size"); !found || t.size < 0 {
+		t.size, found = intAt(n, "size")
+		if !found || t.size < 0 {
 			return p.errorAt(n.offset, `the fixed %s needs a "size" of 0 or more bytes`, t)
 		}
 		return nil
@@ -373,7 +376,14 @@ func (p *avroParser) parseFields(t *avroType) (err error) {
 // typeOfField returns the node that defines a field's type. Some libraries allow a flat form, in
 // which the field itself has the type's attributes: {"name": "a", "type": "array", "items": "int"}.
 func (p *avroParser) typeOfField(field *jsonNode) *jsonNode {
-	attribute := map[string]string{"record": "fields", "error": "fields", "enum": "symbols", "fixed": "size", "array": "items", "map": "values"}[field.stringAt("type")]
+	attribute := map[string]string{
+		"record": "fields",
+		"error":  "fields",
+		"enum":   "symbols",
+		"fixed":  "size",
+		"array":  "items",
+		"map":    "values",
+	}[field.stringAt("type")]
 	if p.lenient && attribute != "" && field.members[attribute] != nil {
 		return field
 	}

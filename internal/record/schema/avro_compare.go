@@ -72,7 +72,8 @@ func (t *avroType) answersTo(name string) bool {
 
 func (c avroComparison) named(reader, writer *avroType) {
 	if !reader.answersTo(writer.name) {
-		c.report(`keep the name, or add the writer's name to the reader's "aliases"`, "the reader's type is named %s and the writer's %s", reader, writer)
+		c.report(`keep the name, or add the writer's name to the reader's "aliases"`,
+			"the reader's type is named %s and the writer's %s", reader, writer)
 	}
 	if reader.size != writer.size {
 		c.report("keep the size", "the reader's size is %d and the writer's %d", reader.size, writer.size)
@@ -105,7 +106,8 @@ func (c avroComparison) field(f *avroField, writer *avroType) {
 	}
 	e := avroEncoder{steps: c.steps}
 	err := e.fieldDefault(f, 0)
-	if c.steps = e.steps; err != nil {
+	c.steps = e.steps
+	if err != nil {
 		c.report(`give the field a "default" of its type; null needs a union with "null"`,
 			"the writer lacks the reader's field %q, whose default is invalid: %.300s", f.name, err)
 	}

@@ -60,7 +60,8 @@ func (d *avroDecoder) value(t *avroType, depth int) {
 	case t.kind == avroUnion:
 		if i, ok := d.Index(len(t.branches)); ok {
 			start := len(d.out)
-			if d.value(t.branches[i], depth); d.prints() && !d.selects(t, int64(i), d.out[start:]) {
+			d.value(t.branches[i], depth)
+			if d.prints() && !d.selects(t, int64(i), d.out[start:]) {
 				key := append(appendQuoted([]byte{'{'}, t.branches[i].String()), ':')
 				d.out = append(slices.Insert(d.out, start, key...), '}')
 			}
@@ -97,7 +98,8 @@ func (d *avroDecoder) selects(t *avroType, branch int64, text []byte) bool {
 		return false
 	}
 	n, err := parseJSON(document{text: string(text)})
-	if d.trial.out = d.trial.out[:0]; err != nil || d.trial.union(t, n, 0) != nil {
+	d.trial.out = d.trial.out[:0]
+	if err != nil || d.trial.union(t, n, 0) != nil {
 		return false
 	}
 	selected, _ := binary.Varint(d.trial.out)

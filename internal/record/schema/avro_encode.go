@@ -162,8 +162,11 @@ func (e *avroEncoder) record(t *avroType, n *jsonNode, depth int) error {
 		var err error
 		if value := n.members[f.name]; value != nil {
 			err = e.value(f.typ, value, depth+1)
-		} else if err = e.fieldDefault(f, depth+1); isMismatch(err) {
-			err = errDefaultInvalid
+		} else {
+			err = e.fieldDefault(f, depth+1)
+			if isMismatch(err) {
+				err = errDefaultInvalid
+			}
 		}
 		if err != nil {
 			return &valueError{f.name, err}

@@ -37,7 +37,8 @@ func (r *AvroReader) Fail(err error) {
 
 // Step counts n units of work, and reports whether reading goes on.
 func (r *AvroReader) Step(n int) bool {
-	if r.steps -= n; r.steps < 0 {
+	r.steps -= n
+	if r.steps < 0 {
 		r.Fail(r.overwork)
 	}
 	return r.Err == nil
@@ -127,7 +128,8 @@ func (r *AvroReader) Index(count int) (int, bool) {
 // block, and starts at 0. The caller must call Step for each item.
 func (r *AvroReader) Next(left *int64) bool {
 	if *left == 0 {
-		if *left = r.Long(); *left < 0 {
+		*left = r.Long()
+		if *left < 0 {
 			*left = -max(*left, -math.MaxInt64)
 			r.Long() // the block's size in bytes
 		}

@@ -73,7 +73,8 @@ func TestAvroIdentity(t *testing.T) {
 	}
 	const id = `{"type":"fixed","name":"n.Id","size":2}`
 	referring := mustCompile(t, Avro, avroRecordOf(`{"name":"a","type":"n.Id"}`), reference(Avro, "n.Id", id))
-	if whole := mustCompile(t, Avro, avroRecordOf(`{"name":"a","type":`+id+`}`)); referring.Inlined() != whole.Inlined() || referring.Text() == whole.Text() {
+	whole := mustCompile(t, Avro, avroRecordOf(`{"name":"a","type":`+id+`}`))
+	if referring.Inlined() != whole.Inlined() || referring.Text() == whole.Text() {
 		t.Errorf("%s\n%s", referring.Inlined(), whole.Inlined())
 	}
 }

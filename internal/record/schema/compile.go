@@ -149,13 +149,16 @@ func (s *sources) add(name string, src Source) error {
 		return nil
 	}
 	s.seen[doc] = true
-	if s.size += len(doc.text); s.size > maxTotalText {
+	s.size += len(doc.text)
+	if s.size > maxTotalText {
 		return refuse("a schema and its references may have %d bytes together", maxTotalText)
 	}
-	if s.separators += countSeparators(doc.text); s.separators > maxSeparators {
+	s.separators += countSeparators(doc.text)
+	if s.separators > maxSeparators {
 		return errTooManySeparators
 	}
-	if s.references += len(src.References); s.references > MaxReferences {
+	s.references += len(src.References)
+	if s.references > MaxReferences {
 		return refuse("a schema may have %d direct and indirect references", MaxReferences)
 	}
 	for _, ref := range src.References {

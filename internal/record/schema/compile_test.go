@@ -49,7 +49,8 @@ func checkEvolutions(t *testing.T, format Format, policy Policy, wrap func(strin
 			t.Errorf("%s\n  to %s\n  got %v, %v; want %q", c.writer, c.reader, differences, err, c.paths)
 		}
 		for _, s := range []string{c.reader, c.writer} {
-			if differences, err := Compare(mustCompile(t, format, wrap(s)), mustCompile(t, format, wrap(s)), policy); err != nil || differences != nil {
+			differences, err := Compare(mustCompile(t, format, wrap(s)), mustCompile(t, format, wrap(s)), policy)
+			if err != nil || differences != nil {
 				t.Errorf("%s differs from itself: %v, %v", s, differences, err)
 			}
 		}
@@ -172,7 +173,8 @@ func TestWireFormat(t *testing.T) {
 	if id, payload, found := CutID(append(AppendID(nil, 258), 'x')); id != 258 || string(payload) != "x" || !found {
 		t.Error(id, payload, found)
 	}
-	if guid, indexes, found := CutGUID([]byte("\x010123456789abcdef\x00")); string(guid[:]) != "0123456789abcdef" || len(indexes) != 1 || !found {
+	guid, indexes, found := CutGUID([]byte("\x010123456789abcdef\x00"))
+	if string(guid[:]) != "0123456789abcdef" || len(indexes) != 1 || !found {
 		t.Error(guid, indexes, found)
 	}
 	for _, other := range []string{"", "\x00abc", "\x010123456789abcde", "\x020123456789abcdef"} {
@@ -241,7 +243,11 @@ func checkSerialized(t *testing.T, format Format, c *Compiled) {
 // FuzzValue checks that arbitrary bytes decode to valid JSON or not at all, and that what
 // encodes also validates.
 func FuzzValue(f *testing.F) {
-	schemas := []*Compiled{mustCompile(f, Avro, avroAllTypes), mustCompile(f, Protobuf, protoFiles[0]), mustCompile(f, JSON, doubleQuoted(jsonTree))}
+	schemas := []*Compiled{
+		mustCompile(f, Avro, avroAllTypes),
+		mustCompile(f, Protobuf, protoFiles[0]),
+		mustCompile(f, JSON, doubleQuoted(jsonTree)),
+	}
 	for i, text := range []string{avroAllValues, protoOrder, `{"kids":[{"kids":[]}]}`} {
 		payload, err := schemas[i].Encode([]byte(text))
 		if err != nil {

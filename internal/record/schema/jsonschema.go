@@ -167,7 +167,8 @@ func splitNumber(literal string) (digits string, exponent int) {
 	unsigned, negative := strings.CutPrefix(literal, "-")
 	whole, fraction, _ := strings.Cut(unsigned, ".")
 	all := strings.TrimLeft(whole+fraction, "0")
-	if digits = strings.TrimRight(all, "0"); digits == "" {
+	digits = strings.TrimRight(all, "0")
+	if digits == "" {
 		return "0", 0
 	}
 	exponent += len(all) - len(digits) - len(fraction)
@@ -214,8 +215,11 @@ func (n *jsonNode) follow(pointer string) *jsonNode {
 	for _, token := range strings.Split(pointer, "/")[1:] {
 		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(n.items) {
 			n = n.items[i]
-		} else if n = n.members[strings.ReplaceAll(strings.ReplaceAll(token, "~1", "/"), "~0", "~")]; n == nil {
-			return nil
+		} else {
+			n = n.members[strings.ReplaceAll(strings.ReplaceAll(token, "~1", "/"), "~0", "~")]
+			if n == nil {
+				return nil
+			}
 		}
 	}
 	return n

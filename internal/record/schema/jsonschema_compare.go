@@ -156,7 +156,8 @@ func (c *jsonComparison) union(branches []*jsonSchema, writer conjunction, next 
 	matched := func(w conjunction) bool {
 		for range branches {
 			branch := branches[*next]
-			if *next = (*next + 1) % len(branches); c.holds(func() { c.accepts(branch, w) }) {
+			*next = (*next + 1) % len(branches)
+			if c.holds(func() { c.accepts(branch, w) }) {
 				return true
 			}
 		}
@@ -195,7 +196,8 @@ func (c *jsonComparison) values(readers []*jsonSchema, writer conjunction) bool 
 	for _, key := range slices.Sorted(maps.Keys(enum)) {
 		value := enum[key]
 		rejects := func(s *jsonSchema) bool { return v.check(s, value, nil) != nil }
-		if v.unsupported = nil; value.jsonType()&writer.types == 0 || slices.ContainsFunc(writer.parts, rejects) {
+		v.unsupported = nil
+		if value.jsonType()&writer.types == 0 || slices.ContainsFunc(writer.parts, rejects) {
 			continue
 		}
 		// A pattern that cannot be checked is satisfied only if the writer has it too.
@@ -252,7 +254,8 @@ func (c *jsonComparison) keywords(r *jsonSchema, writer conjunction) {
 	} else if missing := writer.types &^ r.types; missing != 0 {
 		c.reportAt("type", "keep the writer's types in the reader", "the writer allows %s, and the reader only %s", missing, r.types)
 	}
-	if writer.types &= r.types; writer.types == 0 {
+	writer.types &= r.types
+	if writer.types == 0 {
 		return
 	}
 	if r.enum != nil && !listsAll(r.enum, writer.types) {

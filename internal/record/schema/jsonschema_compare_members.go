@@ -17,7 +17,8 @@ func (c *jsonComparison) inPlace(s *jsonSchema) (list []*jsonSchema) {
 		if seen[next] {
 			continue
 		}
-		if seen[next] = true; next != s {
+		seen[next] = true
+		if next != s {
 			list = append(list, next)
 		}
 		pending = append(pending, next.ref, next.dynamicRef, next.condition, next.then, next.alternative)
@@ -179,7 +180,8 @@ func (c *jsonComparison) unnamedProperties(r *jsonSchema, writer conjunction) {
 		if others := c.otherProperties(w); !c.covers(others, nil) {
 			c.schemas(segment, read, others)
 		} else if c.policy != Lenient && !c.covers(read, nil) {
-			c.reportAt(segment, "leave the reader's object open"+lenientHint, "the writer's object is open, and the reader restricts properties that it does not list")
+			c.reportAt(segment, "leave the reader's object open"+lenientHint,
+				"the writer's object is open, and the reader restricts properties that it does not list")
 		}
 		for _, lister := range c.listers(w) {
 			for _, p := range lister.patternProperties {
@@ -226,7 +228,8 @@ func (c *jsonComparison) requirements(r *jsonSchema, writer conjunction) {
 	for _, trigger := range slices.Sorted(maps.Keys(r.dependentRequired)) {
 		for _, name := range r.dependentRequired[trigger] {
 			c.at("dependencies/"+trigger, func() {
-				if !c.requires(writer, name) && !slices.ContainsFunc(writer.parts, func(w *jsonSchema) bool { return c.lists(w.dependentRequired[trigger], name) }) {
+				if !c.requires(writer, name) &&
+					!slices.ContainsFunc(writer.parts, func(w *jsonSchema) bool { return c.lists(w.dependentRequired[trigger], name) }) {
 					c.report("remove the dependency from the reader", "the reader requires %q together with %q, and the writer does not", name, trigger)
 				}
 			})

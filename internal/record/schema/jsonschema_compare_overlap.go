@@ -84,7 +84,8 @@ func (c *jsonComparison) impossible(all conjunction, depth int) bool {
 	if i := slices.IndexFunc(all.parts, func(s *jsonSchema) bool { return s.enum != nil }); i >= 0 {
 		return c.rejectsAll(all, all.parts[i].enum)
 	}
-	if all.types &^= c.contradictedTypes(all.parts); all.types == 0 || all.types == typeObject && c.impossibleProperty(all, depth) {
+	all.types &^= c.contradictedTypes(all.parts)
+	if all.types == 0 || all.types == typeObject && c.impossibleProperty(all, depth) {
 		return true
 	}
 	plain := conjunction{parts: all.parts, types: all.types}

@@ -74,7 +74,8 @@ func (c *jsonComparison) conditionalProperties(r *jsonSchema, writer conjunction
 // alwaysAccepts reports whether a property is evaluated by one of the reader's parts, or else
 // satisfies "unevaluatedProperties" of the first part whenever the writer has it.
 func (c *jsonComparison) alwaysAccepts(reader []*jsonSchema, name string, writer conjunction) bool {
-	if !c.steps.spend(len(reader)+len(writer.parts)) || slices.ContainsFunc(reader, func(s *jsonSchema) bool { return s.schemasFor(name, &c.steps) != nil }) {
+	if !c.steps.spend(len(reader)+len(writer.parts)) ||
+		slices.ContainsFunc(reader, func(s *jsonSchema) bool { return s.schemasFor(name, &c.steps) != nil }) {
 		return true
 	}
 	return slices.ContainsFunc(writer.parts, func(w *jsonSchema) bool {
@@ -100,13 +101,15 @@ func (c *jsonComparison) conditionalItems(r *jsonSchema, writer conjunction) {
 	evaluatesAll := func(s, owner *jsonSchema) bool { return s.items != nil || s != owner && s.unevaluatedItems != nil }
 	always, prefix := c.flatten(r).parts, 0
 	for _, s := range always {
-		if prefix = max(prefix, len(s.prefixItems)); evaluatesAll(s, r) {
+		prefix = max(prefix, len(s.prefixItems))
+		if evaluatesAll(s, r) {
 			return
 		}
 	}
 	beyondPrefix := func(s, owner *jsonSchema) bool { return evaluatesAll(s, owner) || len(s.prefixItems) > prefix }
 	contained := containedSchemas(always)
-	if contained == nil && !slices.ContainsFunc(c.conditionalEvaluators(r, always), func(s *jsonSchema) bool { return s.contains != nil || beyondPrefix(s, r) }) {
+	if contained == nil &&
+		!slices.ContainsFunc(c.conditionalEvaluators(r, always), func(s *jsonSchema) bool { return s.contains != nil || beyondPrefix(s, r) }) {
 		return
 	}
 	for _, w := range writer.parts {
@@ -114,8 +117,10 @@ func (c *jsonComparison) conditionalItems(r *jsonSchema, writer conjunction) {
 			return
 		}
 		written := c.flatten(w).parts
-		if w.unevaluatedItems != nil && c.sameConditions(always, written) && slices.EqualFunc(contained, containedSchemas(written), c.identical) &&
-			c.covers(r.unevaluatedItems, w.unevaluatedItems) && !slices.ContainsFunc(written, func(s *jsonSchema) bool { return beyondPrefix(s, w) }) {
+		if w.unevaluatedItems != nil && c.sameConditions(always, written) &&
+			slices.EqualFunc(contained, containedSchemas(written), c.identical) &&
+			c.covers(r.unevaluatedItems, w.unevaluatedItems) &&
+			!slices.ContainsFunc(written, func(s *jsonSchema) bool { return beyondPrefix(s, w) }) {
 			return
 		}
 	}
@@ -145,7 +150,8 @@ func (c *jsonComparison) identical(a, b *jsonSchema) bool {
 			continue
 		}
 		seen[pair] = true
-		if a, b = pair[0], pair[1]; a == nil || b == nil || a.resource.draft != b.resource.draft || !list[0].nested && !c.sameText(a, b) {
+		a, b = pair[0], pair[1]
+		if a == nil || b == nil || a.resource.draft != b.resource.draft || !list[0].nested && !c.sameText(a, b) {
 			return false
 		}
 		ours, theirs := a.subschemas(), b.subschemas()
@@ -172,10 +178,11 @@ func (c *jsonComparison) sameText(a, b *jsonSchema) bool {
 
 // subschemas lists the schemas that are nested in s, in a fixed order. Absent ones are nil.
 func (s *jsonSchema) subschemas() []*jsonSchema {
-	list := slices.Concat(s.prefixItems, s.allOf, s.anyOf, s.oneOf, sortedByName(s.properties), sortedByName(s.dependentSchemas), []*jsonSchema{
-		s.items, s.unevaluatedItems, s.contains, s.additionalProperties, s.unevaluatedProperties, s.propertyNames,
-		s.not, s.condition, s.then, s.alternative,
-	})
+	list := slices.Concat(s.prefixItems, s.allOf, s.anyOf, s.oneOf,
+		sortedByName(s.properties), sortedByName(s.dependentSchemas), []*jsonSchema{
+			s.items, s.unevaluatedItems, s.contains, s.additionalProperties, s.unevaluatedProperties, s.propertyNames,
+			s.not, s.condition, s.then, s.alternative,
+		})
 	for _, p := range s.patternProperties {
 		list = append(list, p.schema)
 	}

@@ -51,7 +51,8 @@ func (p keywordParser) parseKeywords() {
 func (p keywordParser) member(key string, kind jsonKind) *jsonNode {
 	n := p.s.node.members[key]
 	if n != nil && n.kind != kind {
-		p.fault(p.s.resource, n, "%q must be %s", key, [...]string{"null", "true or false", "a number", "a string", "an array", "an object"}[kind])
+		p.fault(p.s.resource, n, "%q must be %s",
+			key, [...]string{"null", "true or false", "a number", "a string", "an array", "an object"}[kind])
 		return nil
 	}
 	return n
@@ -204,13 +205,20 @@ func (p keywordParser) pattern(text string, at *jsonNode) *pattern {
 	if err != nil {
 		// Report only these errors. Most others come from features of JavaScript's patterns
 		// that Go lacks.
-		mistakes := []syntax.ErrorCode{syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingRepeatArgument, syntax.ErrTrailingBackslash}
+		mistakes := []syntax.ErrorCode{
+			syntax.ErrMissingBracket,
+			syntax.ErrMissingParen,
+			syntax.ErrUnexpectedParen,
+			syntax.ErrMissingRepeatArgument,
+			syntax.ErrTrailingBackslash,
+		}
 		if invalid := (*syntax.Error)(nil); errors.As(err, &invalid) && slices.Contains(mistakes, invalid.Code) {
 			p.fault(p.s.resource, at, "invalid pattern: %s", invalid.Code)
 		}
 		return result
 	}
-	if result.size = patternSize(tree); !p.patternBudget.spend(result.size) {
+	result.size = patternSize(tree)
+	if !p.patternBudget.spend(result.size) {
 		p.fail(p.s.resource, at, `the patterns are too large together: use "maxLength" in place of large repeat counts`)
 		return result
 	}
@@ -252,7 +260,10 @@ func (p keywordParser) parseObjects() {
 	s.propertyCount = p.span("minProperties", "maxProperties", 0)
 	if n := p.member("patternProperties", jsonObject); n != nil {
 		for _, text := range n.keys {
-			s.patternProperties = append(s.patternProperties, patternProperty{p.pattern(text, n.members[text]), p.parse(n.members[text], s.resource)})
+			s.patternProperties = append(s.patternProperties, patternProperty{
+				p.pattern(text, n.members[text]),
+				p.parse(n.members[text], s.resource),
+			})
 		}
 	}
 	p.parseDependencies("dependencies")

@@ -103,7 +103,13 @@ func (p *jsonSchemaParser) parseDocument(doc document) *jsonSchema {
 // draftOf returns the draft that the URL of a meta-schema names, or 0.
 func draftOf(address string) int {
 	_, path, _ := strings.Cut(strings.TrimSuffix(address, "#"), "://json-schema.org/")
-	return map[string]int{"draft-04/schema": 4, "draft-06/schema": 6, "draft-07/schema": 7, "draft/2019-09/schema": 2019, "draft/2020-12/schema": 2020}[path]
+	return map[string]int{
+		"draft-04/schema":      4,
+		"draft-06/schema":      6,
+		"draft-07/schema":      7,
+		"draft/2019-09/schema": 2019,
+		"draft/2020-12/schema": 2020,
+	}[path]
 }
 
 func (p *jsonSchemaParser) addResource(outer *jsonResource, n *jsonNode, address string) *jsonResource {
@@ -182,7 +188,8 @@ func (p keywordParser) parseReferences() {
 			if n == recursive {
 				anchor = recursiveAnchor
 			}
-			if s.dynamicRef = target; target != nil && target.resource.dynamicAnchors[anchor] == target {
+			s.dynamicRef = target
+			if target != nil && target.resource.dynamicAnchors[anchor] == target {
 				s.dynamicAnchor = anchor
 			}
 		})
@@ -195,7 +202,8 @@ func (p *jsonSchemaParser) lookUp(from *jsonResource, reference *jsonNode) (targ
 	address, fragment := resolveURL(from.url, reference.text)
 	r := from
 	if name != "" {
-		if r = p.resources[name]; address != "" {
+		r = p.resources[name]
+		if address != "" {
 			r = cmp.Or(p.resources[address], r)
 		}
 	}

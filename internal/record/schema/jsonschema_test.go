@@ -139,7 +139,8 @@ func TestJSONSchemaValues(t *testing.T) {
 
 func TestJSONSchemaIdentity(t *testing.T) {
 	c := mustCompile(t, JSON, "{\r\n \"title\": \"T\", \"const\": [1.50] }")
-	if name, _ := c.RecordName(nil); name != "T" || c.Text() != `{"title":"T","const":[1.50]}` || c.Normalized() != `{"const":[1.50],"title":"T"}` {
+	name, _ := c.RecordName(nil)
+	if name != "T" || c.Text() != `{"title":"T","const":[1.50]}` || c.Normalized() != `{"const":[1.50],"title":"T"}` {
 		t.Error(name, c.Text(), c.Normalized())
 	}
 }

@@ -20,7 +20,8 @@ var urlParts = regexp.MustCompile(`(?s)^([^:/?]+:)?(//[^/?]*)?([^?]*)(.*)$`)
 // is too long. The fragment is unescaped.
 func resolveURL(base, reference string) (address, fragment string) {
 	reference, fragment, _ = strings.Cut(reference, "#")
-	if fragment = unescapeURL(fragment); reference == "" {
+	fragment = unescapeURL(fragment)
+	if reference == "" {
 		return base, fragment
 	}
 	b, r := urlParts.FindStringSubmatch(base), urlParts.FindStringSubmatch(reference)
@@ -37,7 +38,8 @@ func resolveURL(base, reference string) (address, fragment string) {
 	if folder, name := path.Split(file); folder != "" {
 		file = strings.TrimSuffix(path.Clean(folder), "/") + "/" + name
 	}
-	if address = scheme + authority + file + query; len(address) > maxNameLen {
+	address = scheme + authority + file + query
+	if len(address) > maxNameLen {
 		return "", fragment
 	}
 	return address, fragment

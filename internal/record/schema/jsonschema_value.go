@@ -36,7 +36,8 @@ func (r *jsonRoot) validate(payload []byte) error {
 	// Even a small value may have to be tried against every alternative.
 	steps := valueBudget(len(payload)) + budget(8*r.subschemas)
 	v := jsonValidator{steps: &steps}
-	if err = v.check(r.schema, n, nil); steps < 0 {
+	err = v.check(r.schema, n, nil)
+	if steps < 0 {
 		return errTooComplex
 	}
 	if v.unsupported != nil {
@@ -193,12 +194,14 @@ func (v *jsonValidator) checkArray(s *jsonSchema, n *jsonNode, seen evaluated) e
 			return &valueError{strconv.Itoa(i), err}
 		}
 		if s.contains != nil && v.check(s.contains, item, nil) == nil {
-			if contained++; seen != nil && s.resource.draft >= 2020 {
+			contained++
+			if seen != nil && s.resource.draft >= 2020 {
 				seen[item] = true
 			}
 		}
 		if s.uniqueItems {
-			if distinct[v.canonical(item)] = true; len(distinct) <= i {
+			distinct[v.canonical(item)] = true
+			if len(distinct) <= i {
 				return violation(s, n, "uniqueItems")
 			}
 		}
@@ -268,7 +271,8 @@ func (s *jsonSchema) schemasFor(name string, steps *budget) (list []*jsonSchema)
 	undecided := false
 	steps.spend(len(s.patternProperties))
 	for _, p := range s.patternProperties {
-		if undecided = undecided || p.compiled == nil; p.matches(name, steps) {
+		undecided = undecided || p.compiled == nil
+		if p.matches(name, steps) {
 			list = append(list, p.schema)
 		}
 	}

@@ -65,8 +65,10 @@ var (
 	errTooDeep           = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
 	errTooLarge          = fmt.Errorf("values of more than %d bytes are not decoded or encoded", MaxValue)
 	errPrintedTooLong    = &Error{Message: fmt.Sprintf("the schema has more than %d bytes when it is printed: split it with references", MaxText)}
-	errTooManySeparators = &Error{Message: fmt.Sprintf("a schema and its references may have %d commas, semicolons, equals signs and opening brackets", maxSeparators)}
-	errTooLong           = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
+	errTooManySeparators = &Error{
+		Message: fmt.Sprintf("a schema and its references may have %d commas, semicolons, equals signs and opening brackets", maxSeparators),
+	}
+	errTooLong = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
 )
 
 // budget is the number of steps that an operation may still take.

@@ -66,7 +66,8 @@ func TestMemoryEstimates(t *testing.T) {
 			t.Errorf("%s: the schema keeps %d bytes, the estimate is %d", name, kept, c.Memory())
 		}
 	}
-	if _, err := Compile(Source{Format: Protobuf, Text: strings.Repeat(";", maxSeparators+1)}, Options{}); !errors.Is(err, errTooManySeparators) {
+	_, err := Compile(Source{Format: Protobuf, Text: strings.Repeat(";", maxSeparators+1)}, Options{})
+	if !errors.Is(err, errTooManySeparators) {
 		t.Errorf("too many separators: %v", err)
 	}
 }

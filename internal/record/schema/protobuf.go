@@ -197,7 +197,8 @@ func parseProto(path string, doc document, declarations *atomic.Int64, filter op
 		if err != nil {
 			return result, protoError(err)
 		}
-		if file = parsed.FileDescriptorProto(); adoptMapEntries(file.GetMessageType()) {
+		file = parsed.FileDescriptorProto()
+		if adoptMapEntries(file.GetMessageType()) {
 			result = protocompile.SearchResult{Proto: file}
 		}
 	}
@@ -231,7 +232,8 @@ func checkDescriptor(descriptor protoreflect.Message, nameLen int, declarations 
 		case field.Kind() == protoreflect.StringKind && (name == "package" || name == "name"):
 			nameLen += 1 + len(value.String())
 		case !field.IsList():
-		case value.List().Len() > maxRanges && (name == "oneof_decl" || name == "extension_range" || strings.HasPrefix(string(name), "reserved_")):
+		case value.List().Len() > maxRanges &&
+			(name == "oneof_decl" || name == "extension_range" || strings.HasPrefix(string(name), "reserved_")):
 			return fmt.Sprintf("a message or enum may have %d oneofs, ranges or reserved names", maxRanges)
 		case field.Message() != nil:
 			lists = append(lists, value.List())
@@ -283,7 +285,8 @@ func checkProtoText(doc document) error {
 		case c == '\n':
 			lineStart = i
 		case c == ';' || c == ',' || c == '=':
-			if scanned += i - lineStart; scanned > maxLineScan {
+			scanned += i - lineStart
+			if scanned > maxLineScan {
 				return doc.errorAt(i, "the line is too long: put each declaration on its own line")
 			}
 		case strings.HasPrefix(doc.text[i:], "/*"):
@@ -295,7 +298,8 @@ func checkProtoText(doc document) error {
 				}
 			}
 		case c == '{' || c == '[' || c == '<':
-			if depth++; depth > maxNesting {
+			depth++
+			if depth > maxNesting {
 				return doc.errorAt(i, "the text is nested more than %d levels deep", maxNesting)
 			}
 		case c == '}' || c == ']' || c == '>':

@@ -56,7 +56,8 @@ func (c protoComparison) message(reader, writer protoreflect.MessageDescriptor) 
 			case f.Cardinality() == protoreflect.Required:
 				c.report("keep the field", "the reader lacks the writer's required field %d", f.Number())
 			case realOneof(f) != nil:
-				c.report("keep the field, and mark it as deprecated", "the reader lacks field %d of the writer's oneof %s", f.Number(), realOneof(f).Name())
+				c.report("keep the field, and mark it as deprecated", "the reader lacks field %d of the writer's oneof %s",
+					f.Number(), realOneof(f).Name())
 			}
 		})
 	}
@@ -119,10 +120,12 @@ func (c protoComparison) field(reader, writer protoreflect.FieldDescriptor) {
 		c.report(newNumber, "field %d is %s for the reader and %s for the writer", reader.Number(), reader.Kind(), writer.Kind())
 	case reader.Message() == nil:
 		if reader.IsList() != writer.IsList() && encodingOf(reader.Kind()) != protoreflect.BytesKind {
-			c.report("keep the label, or add a field with a new number", "the numeric field %d is repeated in only one of the schemas", reader.Number())
+			c.report("keep the label, or add a field with a new number", "the numeric field %d is repeated in only one of the schemas",
+				reader.Number())
 		}
 	case !reader.IsMap() && !writer.IsMap() && nameInPackage(reader.Message()) != nameInPackage(writer.Message()):
-		c.report(newNumber, "field %d is %s for the reader and %s for the writer", reader.Number(), reader.Message().FullName(), writer.Message().FullName())
+		c.report(newNumber, "field %d is %s for the reader and %s for the writer",
+			reader.Number(), reader.Message().FullName(), writer.Message().FullName())
 	case reader.IsMap() || writer.IsMap() ||
 		reader.Message().ParentFile().Path() != rootFile || writer.Message().ParentFile().Path() != rootFile:
 		// The other messages are compared where they are declared.

@@ -100,7 +100,8 @@ func assignments(m protoreflect.Message, prefix func(protoreflect.FieldDescripto
 		case f.IsMap():
 			start := len(list)
 			for k, v := range value.Map().Range {
-				list = append(list, fmt.Sprintf("%s{ key: %s, value: %s }", prefix(f), protoLiteral(f.MapKey(), k.Value()), protoLiteral(f.MapValue(), v)))
+				list = append(list, fmt.Sprintf("%s{ key: %s, value: %s }",
+					prefix(f), protoLiteral(f.MapKey(), k.Value()), protoLiteral(f.MapValue(), v)))
 			}
 			slices.Sort(list[start:])
 		case f.IsList():

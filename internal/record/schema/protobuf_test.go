@@ -107,7 +107,8 @@ func TestProtobufDescriptorFromProtoc(t *testing.T) {
 	for _, name := range []string{"google/protobuf/descriptor.proto", "google/protobuf/struct.proto", "google/protobuf/api.proto"} {
 		want := protodesc.ToFileDescriptorProto(standardImport(name))
 		got := descriptorOf(t, mustCompile(t, Protobuf, serialize(t, want)).Serialized())
-		if got.Name = want.Name; !proto.Equal(got, want) {
+		got.Name = want.Name
+		if !proto.Equal(got, want) {
 			t.Errorf("%s changes when it is printed", name)
 		}
 	}
@@ -190,7 +191,8 @@ func TestProtobufValues(t *testing.T) {
 		payload, err := c.EncodeMessage(v.message, []byte(v.text))
 		name, _ := c.RecordName(payload)
 		text, _ := c.Decode(payload)
-		if err = errors.Join(err, c.Validate(payload)); err != nil || !strings.HasPrefix(string(payload), v.indexes) || name != v.message || string(text) != v.text {
+		err = errors.Join(err, c.Validate(payload))
+		if err != nil || !strings.HasPrefix(string(payload), v.indexes) || name != v.message || string(text) != v.text {
 			t.Errorf("%q is %s %s: %v", payload, name, text, err)
 		}
 	}
@@ -218,7 +220,11 @@ func TestProtobufValueBounds(t *testing.T) {
 	for range maxDepth {
 		nested, packed = wrap("\x3a", nested), wrap("\x32", wrap("\x0a\x0ct/shop.Order\x12", packed))
 	}
-	for body, want := range map[string]error{string(nested): errTooDeep, string(packed): errTooDeep, strings.Repeat("\x3a\x00", 400_000): errTooComplex} {
+	for body, want := range map[string]error{
+		string(nested):                      errTooDeep,
+		string(packed):                      errTooDeep,
+		strings.Repeat("\x3a\x00", 400_000): errTooComplex,
+	} {
 		if _, err := c.Decode([]byte("\x00" + body)); !errors.Is(err, want) {
 			t.Errorf("got %.200v, want %v", err, want)
 		}

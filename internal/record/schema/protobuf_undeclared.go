@@ -142,7 +142,8 @@ func (d declaration) resolve(option *rawOption, isExtension func(protoreflect.Fu
 	if first := option.GetName()[0]; !first.GetIsExtension() {
 		name := first.GetNamePart()
 		_, isField := d.Interface().(*fieldProto)
-		if d.optionsField().Message().Fields().ByName(protoreflect.Name(name)) == nil && !(isField && (name == "default" || name == "json_name")) {
+		if d.optionsField().Message().Fields().ByName(protoreflect.Name(name)) == nil &&
+			!(isField && (name == "default" || name == "json_name")) {
 			return false
 		}
 	}

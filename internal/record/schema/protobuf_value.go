@@ -212,7 +212,8 @@ func cutField(body []byte) (number protowire.Number, wireType protowire.Type, co
 	if n < 0 {
 		return 0, 0, nil, nil, protowire.ParseError(n)
 	}
-	switch body = body[n:]; wireType {
+	body = body[n:]
+	switch wireType {
 	case protowire.BytesType:
 		content, n = protowire.ConsumeBytes(body)
 	case protowire.StartGroupType:

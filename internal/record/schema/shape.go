@@ -99,7 +99,8 @@ func (t *avroType) shape(known map[*avroType]*Shape, defaults *avroEncoder) *Sha
 	}
 	for _, f := range t.fields {
 		field := ShapeField{Name: f.name, Aliases: f.aliases, Shape: f.typ.shape(known, defaults)}
-		if defaults.out = nil; defaults.fieldDefault(f, 0) == nil {
+		defaults.out = nil
+		if defaults.fieldDefault(f, 0) == nil {
 			field.Default, field.HasDefault = defaults.out, true
 		}
 		s.Fields = append(s.Fields, field)

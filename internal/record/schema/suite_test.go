@@ -92,7 +92,8 @@ func TestCompatibilitySuite(t *testing.T) {
 			if listed := strings.Contains(string(exceptions), "\n"+name+" "); listed != (err != nil) {
 				t.Errorf("%s: listed as an exception: %t; error: %v", name, listed, err)
 			}
-			if total++; err == nil {
+			total++
+			if err == nil {
 				passed++
 			}
 		}

@@ -10,10 +10,21 @@ func TestInvalidAvroDefaults(t *testing.T) {
 	const id = `{"name":"id","type":"int"}`
 	without := mustCompile(t, Avro, avroRecordOf(id))
 	for _, field := range []string{
-		`"string","default":null`, `"int","default":"1"`, `"int","default":2147483648`, `"long","default":1.5`, `"boolean","default":"true"`,
-		`"double","default":"x"`, `"bytes","default":"€"`, `"null","default":0`, `["null","int"],"default":"null"`, `"R","default":{"id":1}`,
-		`{"type":"array","items":"int"},"default":null`, `{"type":"array","items":"int"},"default":[1,""]`, `{"type":"map","values":"int"},"default":[]`,
-		`{"type":"enum","name":"E","symbols":["A"],"default":0},"default":"B"`, `{"type":"fixed","name":"F","size":2},"default":"x"`,
+		`"string","default":null`,
+		`"int","default":"1"`,
+		`"int","default":2147483648`,
+		`"long","default":1.5`,
+		`"boolean","default":"true"`,
+		`"double","default":"x"`,
+		`"bytes","default":"€"`,
+		`"null","default":0`,
+		`["null","int"],"default":"null"`,
+		`"R","default":{"id":1}`,
+		`{"type":"array","items":"int"},"default":null`,
+		`{"type":"array","items":"int"},"default":[1,""]`,
+		`{"type":"map","values":"int"},"default":[]`,
+		`{"type":"enum","name":"E","symbols":["A"],"default":0},"default":"B"`,
+		`{"type":"fixed","name":"F","size":2},"default":"x"`,
 		`{"type":"record","name":"I","fields":[{"name":"i","type":"int"}]},"default":{}`,
 	} {
 		text := avroRecordOf(id + `,{"name":"a","type":` + field + `}`)
@@ -27,7 +38,8 @@ func TestInvalidAvroDefaults(t *testing.T) {
 		if f := c.Shape().Fields[1]; f.HasDefault || f.Default != nil {
 			t.Errorf("%s: the shape has the default %q", field, f.Default)
 		}
-		if differences, err := Compare(c, without, Strict); err != nil || len(differences) != 1 || !strings.Contains(differences[0].String(), "default is invalid") {
+		differences, err := Compare(c, without, Strict)
+		if err != nil || len(differences) != 1 || !strings.Contains(differences[0].String(), "default is invalid") {
 			t.Errorf("%s: a reader could use the default: %v, %v", field, differences, err)
 		}
 		next := mustCompile(t, Avro, strings.TrimSuffix(text, "]}")+`,{"name":"b","type":"int","default":0}]}`)
@@ -75,7 +87,8 @@ service S {
 `
 
 func TestUndeclaredProtobufOptions(t *testing.T) {
-	c := mustCompile(t, Protobuf, strings.NewReplacer("(.confluent.", "(confluent.", " : ", ":", ";\n", "; // comment\n").Replace(undeclaredEverywhere))
+	c := mustCompile(t, Protobuf,
+		strings.NewReplacer("(.confluent.", "(confluent.", " : ", ":", ";\n", "; // comment\n").Replace(undeclaredEverywhere))
 	if c.Text() != undeclaredEverywhere || c.Normalized() != c.Text() || len(c.Warnings()) != maxWarnings {
 		t.Errorf("it prints as\n%s\nwith the warnings %q", c.Text(), c.Warnings())
 	}
@@ -120,14 +133,18 @@ func TestLineEndsOfSchemas(t *testing.T) {
 				}
 			}
 		}
-		for format, broken := range map[Format]string{Protobuf: strings.Replace(saved, "= 1", "= x", 1) + "\n", Avro: strings.Repeat(end, 3) + `"lnog"`} {
+		for format, broken := range map[Format]string{
+			Protobuf: strings.Replace(saved, "= 1", "= x", 1) + "\n",
+			Avro:     strings.Repeat(end, 3) + `"lnog"`,
+		} {
 			if _, err := Compile(Source{Format: format, Text: broken}, Options{}); err == nil || !strings.HasPrefix(err.Error(), "line 4, ") {
 				t.Errorf("%q: %v", broken, err)
 			}
 		}
 	}
 	// An import may have stored this text, which must still compile.
-	if c, err := Compile(Source{Format: Protobuf, Text: strings.Replace(text, "an order", "an\rorder", 1)}, Options{Lenient: true}); err != nil || c.Text() != want {
+	c, err := Compile(Source{Format: Protobuf, Text: strings.Replace(text, "an order", "an\rorder", 1)}, Options{Lenient: true})
+	if err != nil || c.Text() != want {
 		t.Errorf("a stray carriage return: %v", err)
 	}
 }

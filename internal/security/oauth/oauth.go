@@ -76,7 +76,8 @@ func (v *Verifier) Verify(token string) (user string, expires time.Time, err err
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	if user, _ = c.all[v.opts.UserClaim].(string); user == "" {
+	user, _ = c.all[v.opts.UserClaim].(string)
+	if user == "" {
 		return "", time.Time{}, fmt.Errorf("the token has no user name in its claim %q", v.opts.UserClaim)
 	}
 	return user, c.standard.Expiry.Time(), nil

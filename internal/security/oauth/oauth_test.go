@@ -106,7 +106,9 @@ func TestTokens(t *testing.T) {
 }
 
 func TestUselessFiles(t *testing.T) {
-	for _, text := range []string{"", "<html>", jwk("a"), `{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}`, `{"keys":[` + jwk("a") + "]}" + strings.Repeat(" ", maxKeySet)} {
+	for _, text := range []string{
+		"", "<html>", jwk("a"), `{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}`, `{"keys":[` + jwk("a") + "]}" + strings.Repeat(" ", maxKeySet),
+	} {
 		if _, err := fromFile(t, text); err == nil {
 			t.Errorf("%.60q is taken for a key set", text)
 		}

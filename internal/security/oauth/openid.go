@@ -134,7 +134,8 @@ func (o *OpenID) identity(subject string, all map[string]any) Identity {
 	}
 	// Many providers let people enter any email address, so an unverified address proves
 	// nothing.
-	if user, ok := all[o.opts.UserClaim].(string); ok && o.opts.UserClaim != "" && (o.opts.UserClaim != "email" || all["email_verified"] == true) {
+	user, ok := all[o.opts.UserClaim].(string)
+	if ok && o.opts.UserClaim != "" && (o.opts.UserClaim != "email" || all["email_verified"] == true) {
 		id.Users = append(id.Users, user)
 	}
 	groups, isList := all[o.opts.GroupsClaim].([]any)

@@ -13,9 +13,11 @@ type OptionalEndpoint struct {
 func optionalSettings(name, title, feature string, endpoint func(*Config) *Endpoint) []setting {
 	return []setting{
 		{
-			name + ".listen", "address of " + title + ", which http.listen also serves under /v1/" + name + "; empty disables it, port 0 takes a free one; " +
+			name + ".listen",
+			"address of " + title + ", which http.listen also serves under /v1/" + name + "; empty disables it, port 0 takes a free one; " +
 				"disabled if the default port is busy, and unless set, also in a data folder that was created by a release without " + feature + " or while that port was busy",
-			func(c *Config) any { return &endpoint(c).Listen }, listenAddress,
+			func(c *Config) any { return &endpoint(c).Listen },
+			listenAddress,
 		},
 		{
 			name + ".tls-listen", "address of " + title + " over TLS; empty disables it, port 0 takes a free one",

@@ -37,12 +37,18 @@ func pluginSettings(name, title string, ports [4]int, of func(*Config) *Plugin) 
 		},
 		{name + ".tls-key", "PEM file of the certificate's key", func(c *Config) any { return &of(c).TLS.Key }, nil},
 		{
-			name + ".tls-client-ca", "PEM file of the CAs for client certificates: clients with one need no password, see " + name + ".tls-login-from; empty: no certificate is requested",
-			func(c *Config) any { return &of(c).TLS.ClientCA }, nil,
+			name + ".tls-client-ca",
+			"PEM file of the CAs for client certificates: clients with one need no password, see " + name +
+				".tls-login-from; empty: no certificate is requested",
+			func(c *Config) any { return &of(c).TLS.ClientCA },
+			nil,
 		},
 		{
-			name + ".tls-login-from", "the part of a certificate that names the user, for " + title + " clients that send no password: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
-			func(c *Config) any { return &of(c).LoginFrom }, certificatePart,
+			name + ".tls-login-from",
+			"the part of a certificate that names the user, for " + title +
+				" clients that send no password: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
+			func(c *Config) any { return &of(c).LoginFrom },
+			certificatePart,
 		},
 	}
 }
@@ -66,7 +72,9 @@ func (m *MQTT) setDefaults() {
 func (m *MQTT) check() error { return m.checkAs("mqtt") }
 
 func (*MQTT) settings() []setting {
-	return append(pluginSettings("mqtt", "MQTT", [...]int{1883, 8883, 15675, 15676}, func(c *Config) *Plugin { return &c.MQTT.Plugin }), []setting{
+	return append(pluginSettings("mqtt", "MQTT", [...]int{1883, 8883, 15675, 15676}, func(c *Config) *Plugin {
+		return &c.MQTT.Plugin
+	}), []setting{
 		{
 			"mqtt.exchange", "topic exchange that MQTT clients publish and subscribe to",
 			func(c *Config) any { return &c.MQTT.Exchange }, notEmpty,

@@ -12,7 +12,8 @@ import (
 // cluster or a bucket, or require a login that the test does not have.
 var temporaryKeys = []string{
 	"definitions", "data.shards", "log.level", "log.format", "log.audit-file", "tracing.endpoint", "trash.retention", "local-hosts",
-	"kafka.auto-create-topics", "kafka.default-partitions", "kafka.group-initial-rebalance-delay", "kafka.offsets-retention", "kafka.allow-without-rules",
+	"kafka.auto-create-topics", "kafka.default-partitions", "kafka.group-initial-rebalance-delay",
+	"kafka.offsets-retention", "kafka.allow-without-rules",
 	"amqp.consumer-timeout", "amqp.max-message-size", "amqp.product", "amqp.product-version", "amqp.amqp10-product-version",
 	"mqtt.exchange", "mqtt.dots-separate", "mqtt.max-session-expiry", "mqtt.max-packet-size",
 	"aws.sqs-pauses", "aws.strict", "redis.flush", "sql.memory", "jobs.memory", "jobs.workers", "jobs.paused",

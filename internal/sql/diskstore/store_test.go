@@ -147,7 +147,9 @@ func TestFailedDatabaseReadsNoFileOfTheNext(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Both databases give their first table the same name.
-		if err := errors.Join(failed.DeleteRange([]byte("b"), []byte("c"), pebble.NoSync), failed.Set(write[0].Key, nil, pebble.NoSync), failed.Flush()); err != nil {
+		err := errors.Join(failed.DeleteRange([]byte("b"), []byte("c"), pebble.NoSync),
+			failed.Set(write[0].Key, nil, pebble.NoSync), failed.Flush())
+		if err != nil {
 			t.Fatal(err)
 		}
 		if value, closer, err := failed.Get(write[0].Key); err == nil {
@@ -193,14 +195,17 @@ func BenchmarkUpdate(b *testing.B) {
 			for i := 1; b.Loop(); i++ {
 				key = store.AppendTime(key[:0], rng.Int64N(keys))
 				s.Space(0).Get(key)
-				if s.Space(0).Put(key, value); i%1000 > 0 {
+				s.Space(0).Put(key, value)
+				if i%1000 > 0 {
 					continue
 				}
-				if _, err = s.Maintain(); i%commitEvery == 0 || s.Full() {
+				_, err = s.Maintain()
+				if i%commitEvery == 0 || s.Full() {
 					committed, _ := s.Commit(func(key, value []byte) { c.Apply(c.Next(), key, value) })
 					s.Durable(committed.Number, c.Next())
 					now := int64(i / 100) // 100,000 changes a second
-					if check(c.Advance(c.Next(), c.Next(), now)); c.Due(now) || s.Full() {
+					check(c.Advance(c.Next(), c.Next(), now))
+					if c.Due(now) || s.Full() {
 						check(c.Flush(now))
 					}
 				}

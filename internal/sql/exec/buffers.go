@@ -164,7 +164,8 @@ func (s *stepChain) consume(b *batch) error {
 // countVectors returns the number of vectors that a step's expressions fill.
 func countVectors(step *plan.Step) (count int) {
 	step.WalkExpressions(func(n *expr.Node) bool {
-		if count++; n.Op == expr.OpIn { // the list's constants take no vector
+		count++
+		if n.Op == expr.OpIn { // the list's constants take no vector
 			for _, entry := range n.Args[1:] {
 				if entry.Op == expr.OpConstant {
 					count--

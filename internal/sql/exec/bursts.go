@@ -15,7 +15,8 @@ type bursts struct {
 func (b *bursts) note(row int) (inBurst int64) {
 	const full = burstRows * (lateWeight - 1)
 	number := b.taken + int64(row)
-	if b.level -= number - b.last; b.level <= 0 {
+	b.level -= number - b.last
+	if b.level <= 0 {
 		b.level, b.suspects = 0, 0
 	}
 	b.last, b.level, b.suspects = number, b.level+lateWeight, b.suspects+1

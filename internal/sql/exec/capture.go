@@ -56,7 +56,8 @@ func (f *feedReader) open(sink *sinkWriter) (err error) {
 	if f.encoder, err = format.NewEncoder(s.ValueFormat, s.ValueColumns, config.ValueSchemaID, config.Schemas); err != nil {
 		return err
 	}
-	if f.decoder, err = format.NewDecoder(s.ValueFormat, s.ValueColumns, nil, config.Schemas); err != nil || len(f.begin) == 0 {
+	f.decoder, err = format.NewDecoder(s.ValueFormat, s.ValueColumns, nil, config.Schemas)
+	if err != nil || len(f.begin) == 0 {
 		return err
 	}
 	if err := f.record.Decode(f.begin); err != nil {
@@ -96,7 +97,8 @@ func (f *feedReader) step(in *cursor) (more bool, err error) {
 	before := in.Next()
 	err = in.fill()
 	for more = in.head() != nil; err == nil && in.head() != nil && !c.full() && !f.rows.Sweeping(); {
-		if err = f.handle(in.head()); err == nil {
+		err = f.handle(in.head())
+		if err == nil {
 			in.at++
 			c.count(RecordsIn)
 		}
@@ -120,7 +122,8 @@ func (f *feedReader) handle(r *record.Record) error {
 		return fmt.Errorf("%s cannot be captured, because %s; then RESUME the query", f.c.stage.Capture.Table, f.record.Reason)
 	case kind == feed.Begin:
 		f.begin = bytes.Clone(r.Value)
-		if f.rows.Begin(); envfault.On(envfault.EndGenerationEarly) {
+		f.rows.Begin()
+		if envfault.On(envfault.EndGenerationEarly) {
 			f.rows.End()
 		}
 		return f.bind()
@@ -139,7 +142,8 @@ func (f *feedReader) handle(r *record.Record) error {
 
 // bind sets the columns from a Begin.
 func (f *feedReader) bind() error {
-	if f.columns = nil; f.record.Revision != f.c.config.Revision {
+	f.columns = nil
+	if f.record.Revision != f.c.config.Revision {
 		return nil
 	}
 	source := f.record.Table
@@ -227,7 +231,8 @@ func (f *feedReader) appendValue(dst []byte, row []feed.Cell) (_ []byte, err err
 				return nil, fmt.Errorf("reading a stored row: %w", err)
 			}
 		}
-		if values[i] = old[i]; envfault.On(envfault.LoseLargeValue) {
+		values[i] = old[i]
+		if envfault.On(envfault.LoseLargeValue) {
 			values[i] = types.NullValue
 		}
 	}
@@ -239,7 +244,8 @@ func (f *feedReader) appendValue(dst []byte, row []feed.Cell) (_ []byte, err err
 func (f *feedReader) write(key, value []byte, time int64) error {
 	c, w, hash := f.c, f.sink, murmur.Sum(key)
 	to := Target{Kind: ToSink, Index: int(hash % uint32(c.config.SinkPartitions))}
-	if w.record = (record.Record{Timestamp: time, Key: key, Value: value}); key == nil {
+	w.record = record.Record{Timestamp: time, Key: key, Value: value}
+	if key == nil {
 		w.record.Key = []byte{} // an empty string in the format KAFKA
 	}
 	if err := c.env.Check(to, &w.record); errors.Is(err, ErrNotYet) {

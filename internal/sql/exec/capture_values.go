@@ -37,7 +37,8 @@ type capturedColumn struct {
 func newCapturedColumn(position int, source *feed.Column, to *types.Type, inKey bool) capturedColumn {
 	modes := pgvalue.Modes{Time: "microseconds"}
 	c := capturedColumn{position: position, source: source, to: to, inKey: inKey}
-	if name := map[feed.Class]string{feed.Bytes: "bytea", feed.Time: "time", feed.Date: "timestamp", feed.Timestamp: "timestamp"}[source.Class]; name != "" {
+	name := map[feed.Class]string{feed.Bytes: "bytea", feed.Time: "time", feed.Date: "timestamp", feed.Timestamp: "timestamp"}[source.Class]
+	if name != "" {
 		c.parse = modes.Mapping(&pgvalue.Type{Name: name}).Parse
 	}
 	if to.Kind == types.Array {
@@ -129,7 +130,8 @@ func (c *capturedColumn) convertArray(element *types.Type, text []byte, arena *t
 	for _, item := range items.Items() {
 		v := types.NullValue
 		if !item.IsNull() {
-			if v, fits = c.convert(element, item.Bytes(), arena); !fits {
+			v, fits = c.convert(element, item.Bytes(), arena)
+			if !fits {
 				return v, false
 			}
 		}

@@ -73,7 +73,8 @@ func (w *clientWriter) consume(b *batch) error {
 		}
 		size := len(w.values)
 		for i := range w.values {
-			if w.values[i] = b.columns[i].At(row); tombstone && !w.isKey[i] {
+			w.values[i] = b.columns[i].At(row)
+			if tombstone && !w.isKey[i] {
 				w.values[i] = types.NullValue
 			}
 			size += len(w.values[i].Bytes)

@@ -141,7 +141,8 @@ func (t *timelines) periods(key, current []byte, from, until int64) (all []perio
 	if from >= until {
 		return nil
 	}
-	if t.trim(from); from < t.forgotten || !t.split(key, current, from) {
+	t.trim(from)
+	if from < t.forgotten || !t.split(key, current, from) {
 		t.c.missedCorrection()
 		return nil
 	}
@@ -220,10 +221,12 @@ func (o *latestRows) correct(b *batch, row int, r lastRecord, current []byte, go
 	key, winner := b.key[row], o.records[0]
 	before, _ := cutTimelineRow(current)
 	changes := winner.Partition == r.Partition || winner.Partition != before.Partition
-	if time = o.past.changeTime(key, current, 0); changes {
+	time = o.past.changeTime(key, current, 0)
+	if changes {
 		time = max(time, r.time, winner.time)
 	}
-	if o.correctWith(b, row, r, o.columns, current, time); goesBack && len(o.records) > 1 {
+	o.correctWith(b, row, r, o.columns, current, time)
+	if goesBack && len(o.records) > 1 {
 		o.competeAgain(b, row, r, current, time)
 	}
 	if changes && winner.Partition != r.Partition {
@@ -280,7 +283,8 @@ func (o *latestRows) correctWith(b *batch, row int, r lastRecord, columns, curre
 		if len(p.row) > 0 && old.Partition != r.Partition && old.Compare(r.Claim) > 0 {
 			continue
 		}
-		if *end = p.until; o.step.Previous && len(p.row) > 0 && old.tombstone == notDeleted {
+		*end = p.until
+		if o.step.Previous && len(p.row) > 0 && old.tombstone == notDeleted {
 			o.setStored(key, old, oldColumns)
 			o.c.emit(rowPrevious, p.from, b.headers[row], o.result)
 		}
@@ -298,7 +302,8 @@ func (o *latestRows) correctWith(b *batch, row int, r lastRecord, columns, curre
 func (o *groupBy) correct(b *batch, retracted, added int, current []byte) (time int64) {
 	row := max(retracted, added)
 	from, until := b.time[row], b.columns[len(b.columns)-1].Ints[row]
-	if time = noTime; until == 0 {
+	time = noTime
+	if until == 0 {
 		time = o.past.changeTime(o.groupKey, current, from)
 		until = time
 	}
@@ -316,7 +321,8 @@ func (o *groupBy) correct(b *batch, retracted, added int, current []byte) (time 
 			o.past.set(p, after)
 		}
 	}
-	if *end, o.from, o.until = 0, time, 0; time != noTime {
+	*end, o.from, o.until = 0, time, 0
+	if time != noTime {
 		o.past.replace(o.groupKey, current, time)
 	}
 	return time
@@ -342,7 +348,8 @@ func untimedRow(stored []byte) []byte { return append([]byte{0}, stored...) }
 func (o *tableJoin) correct(side int, b *batch, row int) (time int64) {
 	key, from, until := b.key[row], b.time[row], b.columns[o.Keys].Ints[row]
 	own, other := bytes.Clone(storedRow(o.tables[side], key)), bytes.Clone(storedRow(o.tables[1-side], key))
-	if time = noTime; until == 0 {
+	time = noTime
+	if until == 0 {
 		time = o.past[side].changeTime(key, own, o.past[1-side].changeTime(key, other, from))
 		until = time
 	}

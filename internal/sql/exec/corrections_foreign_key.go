@@ -50,7 +50,8 @@ func (o *foreignKeyJoin) correctLeft(b *batch, row int) {
 		}
 		current, _ := o.referrers.Get(key, o.ownKey)
 		current = bytes.Clone(current)
-		if o.past[leftSide].update(pairKey(key, o.ownKey), current, changed, from, until); until == 0 {
+		o.past[leftSide].update(pairKey(key, o.ownKey), current, changed, from, until)
+		if until == 0 {
 			current = changed
 		}
 		o.referrers.Put(key, o.ownKey, current)
@@ -71,7 +72,8 @@ func (o *foreignKeyJoin) correctRight(b *batch, row int) (period []byte) {
 	key, until := b.key[row], b.columns[o.Keys].Ints[row]
 	period = append(binary.AppendUvarint(nil, uint64(until)), o.changedRow(b, row)...)
 	_, changed := cutTime(period)
-	if o.past[rightSide].update(key, bytes.Clone(storedRow(o.right, key)), changed, b.time[row], until); until == 0 {
+	o.past[rightSide].update(key, bytes.Clone(storedRow(o.right, key)), changed, b.time[row], until)
+	if until == 0 {
 		o.keep(o.right, b, row)
 	}
 	return period
@@ -94,7 +96,8 @@ func (o *foreignKeyJoin) correctReferrer(change *savedRow, until int64, kind row
 // key's ordinary change, or noTime if it has none.
 func (o *resolver) correct(b *batch, row int, current []byte) (time int64) {
 	key, from, until := b.key[row], b.time[row], b.columns[o.step.Keys+versionColumns].Ints[row]
-	if time, current = noTime, untimedRow(current); until == 0 {
+	time, current = noTime, untimedRow(current)
+	if until == 0 {
 		time = o.past.changeTime(key, current, from)
 		until = time
 	}

@@ -18,12 +18,14 @@ const (
 	NullKey                         // a table's record, a group or a joined row has no key
 	NullValue                       // an aggregate or a join ignored a stream's record without a value
 	Late                            // the row's window had closed, or another partition had a later row of a table's key
-	PartlyLate                      // a row that was kept had missed some of its windows, or may have missed its session, its matches, a correction or a table's past row, or came after a later result of its key
-	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
-	Expired                         // a result was older than the sink's retention when it was written; the Env counts it
-	Misplaced                       // a record of a query's table is not in the partition to which the query writes its key
-	PartlyRead                      // a record became a row, but did not fit its declared or inferred columns
-	Miscomputed                     // an aggregate exceeded its type or a limit, or a legacy integer wrapped around; a part of ExpressionFailed
+	// A row that was kept had missed some of its windows, or may have missed its session, its matches, a
+	// correction or a table's past row, or came after a later result of its key.
+	PartlyLate
+	JoinUsedNewer // a stream's row was joined with a table's row that has a later timestamp
+	Expired       // a result was older than the sink's retention when it was written; the Env counts it
+	Misplaced     // a record of a query's table is not in the partition to which the query writes its key
+	PartlyRead    // a record became a row, but did not fit its declared or inferred columns
+	Miscomputed   // an aggregate exceeded its type or a limit, or a legacy integer wrapped around; a part of ExpressionFailed
 
 	counterCount
 )

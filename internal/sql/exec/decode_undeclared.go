@@ -48,7 +48,8 @@ func (d *recordDecoder) decodeUndeclared(r *record.Record, keyID, valueID []byte
 			data, id = r.Key, keyID
 		}
 		if err := part.decoder.Decode(data, id, part.vectors, row, &d.arena); err != nil {
-			if loss = (Problem{Reason: PartlyRead, Err: err, InKey: part.key}); errors.Is(err, format.ErrNotYet) {
+			loss = Problem{Reason: PartlyRead, Err: err, InKey: part.key}
+			if errors.Is(err, format.ErrNotYet) {
 				return false, loss
 			}
 		}
@@ -57,7 +58,8 @@ func (d *recordDecoder) decodeUndeclared(r *record.Record, keyID, valueID []byte
 	for _, i := range d.others {
 		b.columns[i].Set(row, d.part(&d.source.Read[i], r, 0, 0))
 	}
-	if b.kind[row], b.time[row] = rowPut, max(r.Timestamp, 0); d.timeColumn != nil {
+	b.kind[row], b.time[row] = rowPut, max(r.Timestamp, 0)
+	if d.timeColumn != nil {
 		d.timeColumn.Set(row, types.Value{Int: b.time[row]})
 	}
 	return true, loss

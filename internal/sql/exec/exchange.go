@@ -68,7 +68,8 @@ func sendsTable(s *plan.Stage) bool {
 		return false
 	}
 	first := s.Steps[0]
-	return first.Latest != nil || first.Resolve != nil || first.Aggregate != nil && !first.Aggregate.Final || first.Rank != nil && first.Rank.Order != nil
+	return first.Latest != nil || first.Resolve != nil ||
+		first.Aggregate != nil && !first.Aggregate.Final || first.Rank != nil && first.Rank.Order != nil
 }
 
 // followsSink reports whether a stage sends to the last stage, and all senders to that have the
@@ -111,7 +112,8 @@ func (w *exchangeWriter) sendChange(b *batch, previous, row int) error {
 	}
 	w.key = appendKey(w.key[:0], keys, row)
 	if previous >= 0 && w.exchange.Regroup {
-		if w.previousKey = appendKey(w.previousKey[:0], keys, previous); !bytes.Equal(w.previousKey, w.key) {
+		w.previousKey = appendKey(w.previousKey[:0], keys, previous)
+		if !bytes.Equal(w.previousKey, w.key) {
 			w.encode(b, w.previousKey, byte(rowRetraction), -1, previous, time)
 			if err := w.send(time); err != nil {
 				return err
@@ -165,7 +167,8 @@ func (w *exchangeWriter) owner(key []byte) int {
 	case w.sinkKey != nil:
 		readValues(w.keyValues, key)
 		encoded, null, err := w.sinkKey.AppendValues(w.bytes[:0], w.keyValues)
-		if w.bytes = encoded; err == nil && !null {
+		w.bytes = encoded
+		if err == nil && !null {
 			return config.SinkOwners[murmur.Sum(encoded)%uint32(len(config.SinkOwners))]
 		}
 	}

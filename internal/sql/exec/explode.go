@@ -46,7 +46,8 @@ func newExplode(c *taskContext, step *plan.Step) (_ *explode, err error) {
 }
 
 func (s *explode) evaluate(f *function.Context, b *batch) {
-	if s.rows = withoutDeletes(b, &s.buffer); len(s.rows) == 0 {
+	s.rows = withoutDeletes(b, &s.buffer)
+	if len(s.rows) == 0 {
 		return
 	}
 	for i := range s.calls {

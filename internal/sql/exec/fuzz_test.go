@@ -17,7 +17,8 @@ func fuzzPosition(f *testing.F, stage *plan.Stage, create func() *Task) {
 	roundtrip.Fuzz(f, func(b []byte) (*Task, error) {
 		t := create()
 		progress, rest := cutRebuild(b)
-		if t.c.stage = stage; progress.phase != Rebuilt {
+		t.c.stage = stage
+		if progress.phase != Rebuilt {
 			t.rebuild = &rebuild{rebuildProgress: progress}
 		}
 		_, err := t.restore(rest)

@@ -67,7 +67,8 @@ func newAggregation(c *taskContext, step *plan.Step, position []byte) (operator,
 func bindAggregate(call plan.Call, ofTable bool, settings *plan.Settings) (aggregateCall, error) {
 	args := make([]function.Arg, len(call.Args))
 	for i, n := range call.Args {
-		if args[i].Type = n.Type; n.Op == expr.OpConstant {
+		args[i].Type = n.Type
+		if n.Op == expr.OpConstant {
 			args[i].Const = new(n.Value())
 		} else if n.Op != expr.OpColumn {
 			return aggregateCall{}, plan.ErrUnknownStep
@@ -92,7 +93,13 @@ func bindAggregate(call plan.Call, ofTable bool, settings *plan.Settings) (aggre
 	case "COLLECT_SET":
 		bound.Limit = settings.CollectSetLimit
 	}
-	return aggregateCall{Aggregate: bound, nodes: call.Args, distinct: call.Distinct, counted: counted, args: make([]types.Value, len(args))}, nil
+	return aggregateCall{
+		Aggregate: bound,
+		nodes:     call.Args,
+		distinct:  call.Distinct,
+		counted:   counted,
+		args:      make([]types.Value, len(args)),
+	}, nil
 }
 
 // appendPosition stores the number of rows so far, which orders them for LATEST_BY_OFFSET.
@@ -259,7 +266,8 @@ func (g *group) emitPrevious(stored []byte, time int64, headers record.Headers) 
 func (g *group) bufferBytes(free bool) int {
 	n := release(free, &g.stored, &g.key)
 	for i := range g.calls {
-		if n += release(free, &g.calls[i].state); free {
+		n += release(free, &g.calls[i].state)
+		if free {
 			clear(g.calls[i].args)
 		}
 	}

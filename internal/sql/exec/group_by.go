@@ -94,7 +94,8 @@ func (o *groupBy) update(b *batch, retracted, added int) {
 	before, time := storedRow(o.groups, o.groupKey), int64(0)
 	if o.past != nil {
 		before = bytes.Clone(before)
-		if time = o.correct(b, retracted, added, before); time == noTime {
+		time = o.correct(b, retracted, added, before)
+		if time == noTime {
 			return
 		}
 	}
@@ -145,7 +146,8 @@ func (o *groupBy) see(call int, args []byte, change int) bool {
 		o.pastCounts.replace(key, untimedRow(stored), o.from)
 	}
 	rows, _ := binary.Varint(stored)
-	if rows += int64(change); rows <= 0 {
+	rows += int64(change)
+	if rows <= 0 {
 		o.distinct.Delete(key)
 		return found
 	}

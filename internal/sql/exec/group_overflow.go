@@ -41,13 +41,16 @@ func (f *overflow) Count(value []byte, rows int64) {
 	f.setOwner()
 	stored, found := f.sets.Get(f.owner, value)
 	before, _ := binary.Varint(stored)
-	if rows += before; rows > 0 {
+	rows += before
+	if rows > 0 {
 		f.rows = binary.AppendVarint(f.rows[:0], rows)
-		if f.sets.Put(f.owner, value, f.rows); !found {
+		f.sets.Put(f.owner, value, f.rows)
+		if !found {
 			f.fix(f.sets.Len(f.owner) - 1)
 		}
 	} else if position, found := f.sets.Position(f.owner, value); found {
-		if f.sets.Remove(f.owner, value); position < f.sets.Len(f.owner) { // the last member has moved there
+		f.sets.Remove(f.owner, value)
+		if position < f.sets.Len(f.owner) { // the last member has moved there
 			f.fix(position)
 		}
 	}

@@ -103,7 +103,8 @@ func (o *sessions) add(b *batch, row int) {
 		o.load(before)
 	}
 	if time-o.gap < open && (len(near) == 0 || time < near[0].start) { // it may belong to a session that has closed
-		if o.c.count(PartlyLate); o.touchesClosed(key, time, open) {
+		o.c.count(PartlyLate)
+		if o.touchesClosed(key, time, open) {
 			o.c.incidents[MissedSession]++
 			o.c.noteLate(row, b.watermark[row])
 		}
@@ -175,7 +176,8 @@ func (o *sessions) merge(earlier, later int64) (kept int64) {
 		var state []byte
 		var err error
 		call := &o.calls[i]
-		if state, stored = cutSized(stored); !call.distinct {
+		state, stored = cutSized(stored)
+		if !call.distinct {
 			if call.state, err = call.Merge(&o.c.functions, call.state, state); err != nil {
 				o.c.failed(err)
 			}
@@ -242,9 +244,11 @@ func (o *sessions) resume() (more bool, err error) {
 				return false
 			}
 			o.fired = time
-			if more = work >= silentWork || work > 0 && o.c.full(); !more {
+			more = work >= silentWork || work > 0 && o.c.full()
+			if !more {
 				removed, done := o.fire(timer)
-				if work, more = work+1+removed, !done; done {
+				work, more = work+1+removed, !done
+				if done {
 					o.timers.Delete(bucket, timer)
 				}
 			}
@@ -275,7 +279,8 @@ func (o *sessions) fire(timer []byte) (removed int, done bool) {
 		return 0, true
 	}
 	o.load(stored)
-	if removed = o.forget(id, silentWork); removed == silentWork {
+	removed = o.forget(id, silentWork)
+	if removed == silentWork {
 		return removed, false
 	}
 	o.lists.open(key)

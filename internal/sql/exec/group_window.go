@@ -67,7 +67,8 @@ func newWindows(g *group, position []byte) *windows {
 }
 
 func (o *windows) appendPosition(dst []byte) []byte {
-	if dst = o.group.appendPosition(dst); o.rest.count == 0 {
+	dst = o.group.appendPosition(dst)
+	if o.rest.count == 0 {
 		return dst
 	}
 	count := o.rest.count
@@ -93,7 +94,8 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 	size, advance, updates := o.window.Size, o.window.Advance, 0
 	for taken < len(b.rows) && (taken == 0 || !o.c.full() && updates < silentWork) {
 		row := b.rows[taken]
-		if taken++; !o.accepts(b, row) {
+		taken++
+		if !o.accepts(b, row) {
 			continue
 		}
 		watermark := b.watermark[row]
@@ -112,7 +114,8 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 		} else if open < total {
 			o.c.countLate(PartlyLate, row, watermark)
 		}
-		if o.rest, updates = (windowRange{open, last}), updates+int(open); !o.updateRest(b, row) {
+		o.rest, updates = windowRange{open, last}, updates+int(open)
+		if !o.updateRest(b, row) {
 			saved := savedRow{time: time, key: b.key[row], headers: b.headers[row], values: appendValues(nil, b.columns, row)}
 			o.unfinished.Put(o.lastBucket(), nil, saved.append(nil))
 			break
@@ -128,7 +131,8 @@ func (o *windows) updateRest(b *batch, row int) (done bool) {
 	}
 	for o.rest.count > 0 {
 		o.rest.count--
-		if o.update(b, row, o.rest.last-o.rest.count*o.window.Advance); o.c.full() {
+		o.update(b, row, o.rest.last-o.rest.count*o.window.Advance)
+		if o.c.full() {
 			break
 		}
 	}
@@ -143,7 +147,8 @@ func (o *windows) continueRow() (done bool) {
 	}
 	row, b := readSavedRow(stored, new(record.Headers)), newBatch(o.c.inputColumns(0))
 	b.addEncoded(rowPut, &record.Record{Timestamp: row.time, Key: row.key, Headers: row.headers}, 0, row.values)
-	if done = o.updateRest(b, 0); done {
+	done = o.updateRest(b, 0)
+	if done {
 		o.unfinished.Delete(o.lastBucket(), nil)
 	}
 	return done

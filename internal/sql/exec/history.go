@@ -61,7 +61,8 @@ func (o *collector) process(_ int, b *batch) (int, error) {
 			held.values = nil
 			continue
 		}
-		if o.buffer = appendValues(o.buffer[:0], b.columns, row); held.values == nil {
+		o.buffer = appendValues(o.buffer[:0], b.columns, row)
+		if held.values == nil {
 			held.values = []byte{}
 		}
 		held.values, held.time = append(held.values[:0], o.buffer...), b.time[row]
@@ -80,7 +81,8 @@ func (o *collector) resume() (bool, error) {
 	for n := 0; len(o.rows) > 0 && (n == 0 || n < types.BatchRows && !o.c.full()); n++ {
 		held := o.rows[0]
 		o.rows[0], o.rows = heldRow{}, o.rows[1:]
-		if o.c.heldBytes -= cap(held.values); held.values != nil {
+		o.c.heldBytes -= cap(held.values)
+		if held.values != nil {
 			readValues(o.values, held.values)
 			o.c.emit(rowPut, held.time, record.Headers{}, o.values)
 		}
@@ -169,7 +171,8 @@ func (s *sorter) compare(a, b []types.Value) int {
 func (s *sorter) order() (err error) {
 	comparisons := 0
 	slices.SortStableFunc(s.rows, func(a, b sortedRow) int {
-		if comparisons++; comparisons%yieldComparisons == 0 && err == nil {
+		comparisons++
+		if comparisons%yieldComparisons == 0 && err == nil {
 			err = s.c.yield()
 		}
 		if err != nil {

@@ -74,7 +74,14 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 		if side < 0 {
 			return nil, fmt.Errorf("stage %d does not send to stage %d", sender.Stage, c.config.ID.Stage)
 		}
-		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard(), confirmed: noTime})
+		s.all = append(s.all, &inbox{
+			cursor:    cursor{Input: c.env.Input(i)},
+			number:    i,
+			sender:    sender,
+			side:      side,
+			mark:      unheard(),
+			confirmed: noTime,
+		})
 		s.all[i].corrects = sendsCorrections(c.plan.Stages[sender.Stage])
 		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
@@ -98,7 +105,8 @@ func (s *inboxes) start(position []byte) (steps []*plan.Step, err error) {
 	if s.operator, steps, err = newOperator(c, position); err != nil {
 		return nil, err
 	}
-	if c.canCut = s.operator == nil; s.operator != nil {
+	c.canCut = s.operator == nil
+	if s.operator != nil {
 		columns := c.stage.Columns
 		if c.stage.Join == nil {
 			columns = c.stage.Steps[0].Columns
@@ -138,7 +146,8 @@ func (s *inboxes) step() (more bool, err error) {
 			return false, err
 		}
 		s.resumption.update(s.all)
-		if s.advance(s.confirm(s.clock.read(s.all))); s.busy {
+		s.advance(s.confirm(s.clock.read(s.all)))
+		if s.busy {
 			budget--
 			continue
 		}
@@ -220,10 +229,12 @@ func (s *inboxes) applyMarks(in *inbox) error {
 		if r.Byte() != tagMark {
 			return errInbox
 		}
-		if in.mark.read(&r); r.Close() != nil {
+		in.mark.read(&r)
+		if r.Close() != nil {
 			return errInbox
 		}
-		if s.c.changed = true; s.merge != nil {
+		s.c.changed = true
+		if s.merge != nil {
 			s.merge.marked(in)
 		} else if s.resumption.ends != nil {
 			s.resumption.ends.marked(in)
@@ -262,7 +273,8 @@ func (s *inboxes) pick(last *inbox) *inbox {
 		return last
 	}
 	for range s.all {
-		if s.turn = (s.turn + 1) % len(s.all); s.all[s.turn].hasRow() {
+		s.turn = (s.turn + 1) % len(s.all)
+		if s.all[s.turn].hasRow() {
 			return s.all[s.turn]
 		}
 	}
@@ -328,7 +340,8 @@ func (s *inboxes) process(side int, b *batch) (taken int, err error) {
 	}
 	cut, err := c.run(c.next, b)
 	c.isFull = c.env.Full()
-	if taken = min(cut, len(b.kind)); taken > 0 && b.kind[taken-1] == rowPrevious {
+	taken = min(cut, len(b.kind))
+	if taken > 0 && b.kind[taken-1] == rowPrevious {
 		taken--
 	}
 	return taken, err

@@ -215,7 +215,8 @@ func (f *joinBuffer) searchBelow(n bufferNode, r *bufferRange, visit func(time i
 func (n bufferNode) searchLeaf(body []byte, r *bufferRange, visit func(time int64, values []byte) bool) (done bool) {
 	for from, skip := r.from, r.skip; len(body) > 0; {
 		time, values, rest := n.cutLeafRow(body)
-		switch body = rest; {
+		body = rest
+		switch {
 		case time < from:
 		case time > r.to:
 			return true

@@ -72,7 +72,8 @@ func (o *candidates) update(list []byte, b *batch, row int) {
 	o.changed = appendValues(o.changed, columns[o.step.JoinKeys:], row)
 	for o.stored = o.stored[:0]; len(list) > 0; {
 		var candidate []byte
-		if candidate, list = cutSized(list); !bytes.HasPrefix(candidate, joinKey) {
+		candidate, list = cutSized(list)
+		if !bytes.HasPrefix(candidate, joinKey) {
 			o.stored = codec.AppendBytes(o.stored, candidate)
 		} else if pending {
 			o.stored, pending = codec.AppendBytes(o.stored, o.changed), false

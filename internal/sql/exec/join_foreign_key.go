@@ -71,7 +71,8 @@ func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
 	if o.Corrections {
 		o.correctLeft(b, row)
 	} else if b.kind[row] != rowPut {
-		if o.referrers.Remove(key, o.ownKey); !o.hasNullKey() {
+		o.referrers.Remove(key, o.ownKey)
+		if !o.hasNullKey() {
 			o.deleted.note(leftSide, key, b.time[row])
 		}
 	}
@@ -118,9 +119,11 @@ func (o *foreignKeyJoin) changeRight(b *batch, row int) {
 	}
 	o.setRow(rightSide, b, row)
 	change := savedRow{side: rightSide, time: b.time[row], key: b.key[row], headers: b.headers[row]}
-	if o.updateReferrers(&change, period); o.next > 0 {
+	o.updateReferrers(&change, period)
+	if o.next > 0 {
 		o.stored = change.append(o.stored[:0])
-		if o.unfinished.Put(nil, o.stored); o.Corrections {
+		o.unfinished.Put(nil, o.stored)
+		if o.Corrections {
 			o.unfinished.Put([]byte(periodKey), period)
 		}
 	}
@@ -132,7 +135,8 @@ func (o *foreignKeyJoin) watchRight(b *batch, row int) {
 	if !isPut && storedRow(o.right, key) == nil {
 		return
 	}
-	if o.deleted.checkOrder(rightSide, key, b.time[row]); !isPut {
+	o.deleted.checkOrder(rightSide, key, b.time[row])
+	if !isPut {
 		o.deleted.note(rightSide, key, b.time[row])
 	}
 }
@@ -153,7 +157,8 @@ func (o *foreignKeyJoin) updateReferrers(change *savedRow, period []byte) {
 		}
 		ownKey, stored, _ := o.referrers.At(change.key, o.next)
 		readValues(left[:o.LeftKeys], ownKey)
-		if o.work++; o.Corrections {
+		o.work++
+		if o.Corrections {
 			o.correctReferrer(change, until, o.resultKind(match), ownKey, stored)
 		} else {
 			o.emitResult(match, change.time, decodeRow(left[o.LeftKeys:], stored), change.headers)
@@ -163,11 +168,13 @@ func (o *foreignKeyJoin) updateReferrers(change *savedRow, period []byte) {
 }
 
 func (o *foreignKeyJoin) resume() (more bool, err error) {
-	if o.work = 0; o.next == 0 {
+	o.work = 0
+	if o.next == 0 {
 		return false, nil
 	}
 	change := o.restoreRow(storedRow(o.unfinished, nil))
-	if o.updateReferrers(&change, storedRow(o.unfinished, []byte(periodKey))); o.next == 0 {
+	o.updateReferrers(&change, storedRow(o.unfinished, []byte(periodKey)))
+	if o.next == 0 {
 		o.unfinished.Delete(nil)
 		o.unfinished.Delete([]byte(periodKey))
 	}

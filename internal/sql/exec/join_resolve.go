@@ -91,14 +91,17 @@ func (o *resolver) resolve(b *batch, row int) {
 	stored := storedRow(o.last, key)
 	if o.past != nil {
 		stored = bytes.Clone(stored)
-		if time = o.correct(b, row, stored); time == noTime {
+		time = o.correct(b, row, stored)
+		if time == noTime {
 			return
 		}
 	}
-	if stored = o.change(b, row, stored, time, 0); stored == nil {
+	stored = o.change(b, row, stored, time, 0)
+	if stored == nil {
 		return
 	}
-	if o.last.Put(key, stored); stored[0] == leftDeleted {
+	o.last.Put(key, stored)
+	if stored[0] == leftDeleted {
 		o.number = binary.AppendUvarint(o.number[:0], o.end)
 		o.deletions.Put(o.number, key)
 		o.end++
@@ -150,7 +153,8 @@ func (o *resolver) change(b *batch, row int, stored []byte, time, until int64) (
 // resume forgets the deleted keys for which no result can come any more.
 func (o *resolver) resume() (more bool, err error) {
 	for work := 0; o.first < o.end; o.first++ {
-		if work++; work > silentWork {
+		work++
+		if work > silentWork {
 			return true, nil
 		}
 		o.number = binary.AppendUvarint(o.number[:0], o.first)

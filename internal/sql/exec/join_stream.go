@@ -73,7 +73,8 @@ func newStreamJoin(j *joiner, position []byte) (operator, error) {
 	}
 	r := codec.NewReader(position)
 	o.added, o.next = r.Varint(0, math.MaxInt64), paddingPlace{r.Varint(0, math.MaxInt64), r.Varint(0, math.MaxInt64)}
-	if o.searching = r.Bool(); o.searching {
+	o.searching = r.Bool()
+	if o.searching {
 		o.rest = bufferRange{from: r.Varint(0, math.MaxInt64), to: r.Varint(0, math.MaxInt64), skip: r.Uvarint(math.MaxInt64)}
 	}
 	if err := r.Close(); err != nil {
@@ -84,7 +85,8 @@ func newStreamJoin(j *joiner, position []byte) (operator, error) {
 
 func (o *streamJoin) appendPosition(dst []byte) []byte {
 	dst = codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(dst, o.added), o.next.deadline), o.next.number)
-	if dst = codec.AppendBool(dst, o.searching); o.searching {
+	dst = codec.AppendBool(dst, o.searching)
+	if o.searching {
 		dst = codec.AppendUvarint(codec.AppendVarint(codec.AppendVarint(dst, o.rest.from), o.rest.to), o.rest.skip)
 	}
 	return dst
@@ -107,7 +109,8 @@ func (o *streamJoin) matches(row *savedRow) bufferRange {
 func (o *streamJoin) process(side int, b *batch) (taken int, err error) {
 	for o.work = 0; taken < len(b.rows) && !o.searching && !o.exhausted(); taken++ {
 		row := b.rows[taken]
-		if o.advance(b.watermark[row]); !o.padExpired() {
+		o.advance(b.watermark[row])
+		if !o.padExpired() {
 			break
 		}
 		if b.kind[row] == rowPut {
@@ -192,7 +195,8 @@ func (o *streamJoin) padExpired() (done bool) {
 	}
 	span := o.buffers[leftSide].span
 	for bucket, found := o.unmatched.First(o.next.deadline >> span); found; bucket, found = o.unmatched.First(bucket + 1) {
-		if o.earliest = bucket << span; o.earliest >= o.watermark {
+		o.earliest = bucket << span
+		if o.earliest >= o.watermark {
 			return true
 		}
 		o.placeKey = o.next.append(o.placeKey[:0])
@@ -206,7 +210,8 @@ func (o *streamJoin) padExpired() (done bool) {
 
 // padIfExpired handles the next entry of o.unmatched, unless it is not due or the call has done enough.
 func (o *streamJoin) padIfExpired(place, stored []byte) (handled bool) {
-	if o.earliest = store.ReadTime(place); o.earliest >= o.watermark || o.exhausted() {
+	o.earliest = store.ReadTime(place)
+	if o.earliest >= o.watermark || o.exhausted() {
 		return false
 	}
 	o.next = paddingPlace{o.earliest, store.ReadTime(place[len(place)/2:]) + 1}
@@ -220,9 +225,11 @@ func (o *streamJoin) padIfExpired(place, stored []byte) (handled bool) {
 }
 
 func (o *streamJoin) resume() (more bool, err error) {
-	if o.work = 0; o.searching {
+	o.work = 0
+	if o.searching {
 		row := o.restoreRow(storedRow(o.unfinished, nil))
-		if o.emitMatches(&row); o.searching {
+		o.emitMatches(&row)
+		if o.searching {
 			return true, nil
 		}
 		o.unfinished.Delete(nil)

@@ -64,7 +64,8 @@ func (o *symmetricJoin) process(side int, b *batch) (taken int, err error) {
 }
 
 func (o *symmetricJoin) change(side int, b *batch, row int) {
-	if o.setRow(side, b, row); o.hasNullKey() && !o.outer[side] {
+	o.setRow(side, b, row)
+	if o.hasNullKey() && !o.outer[side] {
 		return
 	}
 	change, changed := o.apply(side, b, row)
@@ -72,13 +73,15 @@ func (o *symmetricJoin) change(side int, b *batch, row int) {
 		return
 	}
 	if !o.hasNullKey() {
-		if o.deleted.checkOrder(side, change.key, change.time); len(change.after) == 0 {
+		o.deleted.checkOrder(side, change.key, change.time)
+		if len(change.after) == 0 {
 			o.deleted.note(side, change.key, change.time)
 		}
 	}
 	switch {
 	case !o.hasNullKey() && o.rows[1-side].Len(change.key) > 0:
-		if o.visitPartners(&change); o.next > 0 {
+		o.visitPartners(&change)
+		if o.next > 0 {
 			o.stored = change.append(o.stored[:0])
 			o.unfinished.Put(nil, o.stored)
 		}
@@ -160,12 +163,14 @@ func (o *symmetricJoin) emitChange(change *rowChange, time int64, padded bool) {
 }
 
 func (o *symmetricJoin) resume() (more bool, err error) {
-	if o.work = 0; o.next == 0 {
+	o.work = 0
+	if o.next == 0 {
 		return false, nil
 	}
 	change := changeOf(readSavedRow(storedRow(o.unfinished, nil), &o.headers))
 	readValues(o.key, change.key)
-	if o.visitPartners(&change); o.next == 0 {
+	o.visitPartners(&change)
+	if o.next == 0 {
 		o.unfinished.Delete(nil)
 	}
 	return o.next > 0, nil

@@ -54,7 +54,12 @@ const missSlots = 1 << 14
 
 func newLookupJoin(j *joiner, position []byte) *lookupJoin {
 	state := j.c.state
-	o := &lookupJoin{joiner: j, table: state.Space(rightSide), misses: state.Space(leftSide), computed: computesRows(j.c.plan, j.c.stage.Inputs[rightSide])}
+	o := &lookupJoin{
+		joiner:   j,
+		table:    state.Space(rightSide),
+		misses:   state.Space(leftSide),
+		computed: computesRows(j.c.plan, j.c.stage.Inputs[rightSide]),
+	}
 	if j.Corrections {
 		o.past, position = newTimelines(j.c, versionsSpace, position)
 		o.versions = &o.past.rowVersions
@@ -86,7 +91,8 @@ func (o *lookupJoin) pass(p tablePosition) (changed bool) {
 // are among them, so that a long table is not kept whole for a stream of current records.
 func (o *lookupJoin) release() {
 	v := o.versions
-	if v.heldTime = o.streamTime; o.caughtUp {
+	v.heldTime = o.streamTime
+	if o.caughtUp {
 		if !o.chained {
 			v.heldTime = math.MaxInt64
 		}
@@ -178,7 +184,8 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 		o.c.count(NullKey)
 		return
 	default:
-		if o.miss(b.key[row], b.time[row]); !o.LeftOuter {
+		o.miss(b.key[row], b.time[row])
+		if !o.LeftOuter {
 			return
 		}
 	}
@@ -186,7 +193,8 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 		o.c.count(JoinUsedNewer)
 	}
 	if o.Compared > 0 && stored != nil && !o.comparedAreEqual() {
-		if o.c.count(JoinMissed); !o.LeftOuter {
+		o.c.count(JoinMissed)
+		if !o.LeftOuter {
 			return
 		}
 		o.pad(rightSide)
@@ -233,7 +241,8 @@ func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	}
 	switch {
 	case time < o.versions.forgotten:
-		if o.c.missedPast(errRowForgotten); row != nil { // most keys without a row never had one
+		o.c.missedPast(errRowForgotten)
+		if row != nil { // most keys without a row never had one
 			o.c.incidents[MissedPast]++
 		}
 	case since > o.passed.time:
@@ -258,14 +267,16 @@ func (o *lookupJoin) missesOf(key []byte) (hash uint32, misses, latest int64) {
 	hash = crc32.ChecksumIEEE(key) // the exchange's hash has the same remainder for all keys of a task
 	binary.BigEndian.PutUint16(o.slot[:], uint16(hash%missSlots))
 	var stored [3]types.Value
-	if readValues(stored[:], storedRow(o.misses, o.slot[:])); stored[0].Int != int64(hash) {
+	readValues(stored[:], storedRow(o.misses, o.slot[:]))
+	if stored[0].Int != int64(hash) {
 		return hash, 0, 0
 	}
 	return hash, stored[1].Int, stored[2].Int
 }
 
 func (o *lookupJoin) miss(key []byte, time int64) {
-	if o.c.count(JoinMissed); o.match(o.table, key) != nil {
+	o.c.count(JoinMissed)
+	if o.match(o.table, key) != nil {
 		o.c.count(JoinRowNewer)
 		return
 	}
@@ -297,11 +308,13 @@ func (o *lookupJoin) change(b *batch, row int) {
 		change.row = storedRow(o.table, change.key)
 		o.versions.add(change, b.kind[row] != rowPut)
 	}
-	if o.keep(o.table, b, row); b.kind[row] != rowPut {
+	o.keep(o.table, b, row)
+	if b.kind[row] != rowPut {
 		return
 	}
 	if _, misses, latest := o.missesOf(b.key[row]); misses > 0 {
-		if o.misses.Delete(o.slot[:]); b.time[row] > latest {
+		o.misses.Delete(o.slot[:])
+		if b.time[row] > latest {
 			o.c.counters[JoinRowNewer] += misses
 		}
 	}
@@ -327,7 +340,8 @@ type tableJoin struct {
 func newTableJoin(j *joiner, position []byte) *tableJoin {
 	o := &tableJoin{joiner: j, deleted: newDeletions(j.c)}
 	for side := range o.tables {
-		if o.tables[side] = j.c.state.Space(side); j.Corrections {
+		o.tables[side] = j.c.state.Space(side)
+		if j.Corrections {
 			o.past[side], position = newTimelines(j.c, pastRowsSpace+2*side, position)
 		}
 	}
@@ -350,7 +364,8 @@ func (o *tableJoin) hasResult(side int, own, other bool) bool {
 func (o *tableJoin) change(side int, b *batch, row int) {
 	time := b.time[row]
 	if o.Corrections {
-		if time = o.correct(side, b, row); time == noTime {
+		time = o.correct(side, b, row)
+		if time == noTime {
 			return
 		}
 	}
@@ -372,7 +387,8 @@ func (o *tableJoin) change(side int, b *batch, row int) {
 // emitChange emits the result of a change on one side, given the stored rows of that side and of the other.
 // until is the end of a correction, or 0.
 func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte, time, until int64) {
-	if o.setRow(side, b, row); o.hasNullKey() {
+	o.setRow(side, b, row)
+	if o.hasNullKey() {
 		other = nil
 	}
 	time = max(time, decodeRow(o.sides[1-side], other))
@@ -390,7 +406,8 @@ func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte
 	if hadResult && o.Previous {
 		decodeRow(o.sides[side], before)
 		emit(rowPrevious)
-		if o.setRow(side, b, row); o.Compared > 0 { // emit may have padded it
+		o.setRow(side, b, row)
+		if o.Compared > 0 { // emit may have padded it
 			decodeRow(o.sides[1-side], other)
 		}
 	}

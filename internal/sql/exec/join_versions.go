@@ -178,7 +178,8 @@ func (v *rowVersions) latestOf(key []byte) uint64 {
 // add records a key's latest change. A key's first row needs no version, because the row itself has
 // its timestamp and its claim.
 func (v *rowVersions) add(change rowVersion, deletes bool) {
-	if change.earlier = v.latestOf(change.key); change.row != nil || change.earlier != 0 || deletes {
+	change.earlier = v.latestOf(change.key)
+	if change.row != nil || change.earlier != 0 || deletes {
 		v.pushLatest(change)
 	}
 	v.trim(change.until)
@@ -212,7 +213,8 @@ func (v *rowVersions) insert(change rowVersion, changed, current []byte) bool {
 		since, columns := cutTime(next.row)
 		if claim, _ := cutClaim(columns); !change.follows(claim) { // the oldest known row is later too
 			first := v.push(rowVersion{until: since, claim: claim, key: change.key})
-			if next.earlier = first; number == 0 {
+			next.earlier = first
+			if number == 0 {
 				v.latest.Put(change.key, v.keyOf(first))
 			} else {
 				v.store(number, next)
@@ -223,7 +225,8 @@ func (v *rowVersions) insert(change rowVersion, changed, current []byte) bool {
 	if number == 0 || len(next.row) == 0 && next.earlier != 0 && next.earlier < v.first {
 		return false
 	}
-	if change.row, change.earlier = next.row, next.earlier; len(change.row) > 0 || change.earlier != 0 || changed == nil {
+	change.row, change.earlier = next.row, next.earlier
+	if len(change.row) > 0 || change.earlier != 0 || changed == nil {
 		next.earlier = v.push(change)
 	}
 	next.row = changed
@@ -247,7 +250,8 @@ func (v *rowVersions) trim(time int64) {
 			return
 		}
 		if v.latestOf(oldest.key) == v.first {
-			if v.latest.Delete(oldest.key); v.onForgotten != nil {
+			v.latest.Delete(oldest.key)
+			if v.onForgotten != nil {
 				v.onForgotten(oldest.key)
 			}
 		}
@@ -263,7 +267,8 @@ func (v *rowVersions) tooMany() bool { return min(v.held, v.end) > v.first+maxVe
 // about how many versions it has read.
 func (v *rowVersions) rowAt(key, current []byte, time int64) (row []byte, steps int) {
 	next, _, steps := v.seek(key, current, time)
-	if row = next.row; next.earlier >= v.first {
+	row = next.row
+	if next.earlier >= v.first {
 		if version := v.load(next.earlier); version.outOfOrder {
 			var searched int
 			row, searched = v.bestBefore(version, row, time)
@@ -284,7 +289,8 @@ func (v *rowVersions) bestBefore(change rowVersion, changed []byte, time int64) 
 		if since > time || slices.Contains(partitions, claim.Partition) {
 			return
 		}
-		if partitions = append(partitions, claim.Partition); claim.Compare(best) > 0 {
+		partitions = append(partitions, claim.Partition)
+		if claim.Compare(best) > 0 {
 			row, best = candidate, claim
 		}
 	}

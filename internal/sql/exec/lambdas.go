@@ -32,7 +32,8 @@ func newLambdaBudget(stage *plan.Stage) (_ lambdaBudget, batchRows int) {
 		}
 		total, exploded = total+n, exploded || step.Explode != nil
 	}
-	if batchRows = types.BatchRows; total > 0 {
+	batchRows = types.BatchRows
+	if total > 0 {
 		batchRows = max(1, batchLambdas/total)
 	}
 	return lambdaBudget{perBatch: math.MaxInt}, batchRows
@@ -50,7 +51,8 @@ func countLambdas(step *plan.Step, searches bool) (count int) {
 			return true
 		}
 		count++
-		if n.Args[0].Walk(visit); n.Op == expr.OpReduce {
+		n.Args[0].Walk(visit)
+		if n.Op == expr.OpReduce {
 			n.Args[1].Walk(visit)
 		}
 		return false

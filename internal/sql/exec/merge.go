@@ -65,7 +65,11 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 	}
 	if inputs := c.stage.Inputs; ReadsAhead(c.plan, c.config.ID.Stage, inputs[len(inputs)-1]) {
 		m.ordered = slices.DeleteFunc(slices.Clone(all), func(in *inbox) bool { return in.side == rightSide })
-		m.ahead = &readAhead{merge: m, covering: 1, tables: slices.DeleteFunc(slices.Clone(all), func(in *inbox) bool { return in.side == leftSide })}
+		m.ahead = &readAhead{
+			merge:    m,
+			covering: 1,
+			tables:   slices.DeleteFunc(slices.Clone(all), func(in *inbox) bool { return in.side == leftSide }),
+		}
 	}
 	return m
 }
@@ -87,7 +91,8 @@ func merges(p *plan.Plan, stage int) bool {
 func feedsLookups(p *plan.Plan, stage int) bool {
 	for i, s := range p.Stages {
 		if slices.Contains(s.Inputs, stage) {
-			if stage = i; s.Join != nil && s.Join.Kind == plan.StreamTable && !s.Join.Current {
+			stage = i
+			if s.Join != nil && s.Join.Kind == plan.StreamTable && !s.Join.Current {
 				return true
 			}
 		}
@@ -110,11 +115,13 @@ func (m *merge) pick(mayAsk bool) *inbox {
 // choose returns the next inbox, or else whether the barrier is too old for the waiting row.
 func (m *merge) choose() (next *inbox, needsBarrier bool) {
 	if m.loading {
-		if next = m.chooseTable(); m.loading {
+		next = m.chooseTable()
+		if m.loading {
 			return next, false
 		}
 	}
-	if next, needsBarrier = m.chooseEarliest(); m.ahead != nil {
+	next, needsBarrier = m.chooseEarliest()
+	if m.ahead != nil {
 		return m.ahead.chooseAhead(next, needsBarrier)
 	}
 	return next, needsBarrier
@@ -160,7 +167,8 @@ func (m *merge) chooseTable() *inbox {
 	loaded := true
 	for _, in := range m.all {
 		if in.side == m.tableSide && !in.mark.loaded && !in.mark.done {
-			if loaded = false; in.hasRow() {
+			loaded = false
+			if in.hasRow() {
 				return in
 			}
 		}
@@ -220,7 +228,8 @@ func (m *merge) nextBarrier() int {
 func (m *merge) highest() int64 {
 	highest := int64(noTime)
 	for _, in := range m.ordered {
-		if highest = max(highest, in.mark.progress); in.hasRow() {
+		highest = max(highest, in.mark.progress)
+		if in.hasRow() {
 			highest = max(highest, in.headTime())
 		}
 	}

@@ -71,7 +71,8 @@ func newOperator(c *taskContext, position []byte) (op operator, rest []*plan.Ste
 		return op, steps, err
 	}
 	if len(steps) > 0 {
-		if op, err = newStepOperator(c, steps[0], position); op != nil || err != nil {
+		op, err = newStepOperator(c, steps[0], position)
+		if op != nil || err != nil {
 			return op, steps[1:], err
 		}
 	}

@@ -170,10 +170,12 @@ func (immediate) resume() (more bool, err error) { return false, nil }
 // rows that were. It skips previous rows, and never stops inside a pair.
 func (c *taskContext) eachChange(b *batch, handle func(row int)) (taken int) {
 	for _, row := range b.rows {
-		if taken++; b.kind[row] == rowPrevious {
+		taken++
+		if b.kind[row] == rowPrevious {
 			continue
 		}
-		if handle(row); c.full() {
+		handle(row)
+		if c.full() {
 			break
 		}
 	}

@@ -47,7 +47,8 @@ func (c *taskContext) checkOrder(time, latest int64) {
 		c.noteMerged(time, latest)
 		return
 	}
-	if c.count(PartlyLate); w.exact || latest-time > orderTolerance {
+	c.count(PartlyLate)
+	if w.exact || latest-time > orderTolerance {
 		c.incidents[OutOfOrder]++
 	} else {
 		c.incidents[SlightlyOutOfOrder]++

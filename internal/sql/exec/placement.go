@@ -31,7 +31,8 @@ func newPlacement(stored *plan.Placement, schemas format.Schemas) (p *placement,
 	if stored == nil {
 		return nil, nil
 	}
-	if p = (&placement{Placement: stored}); p.Partitions == 1 || p.KeyFormat.Name == format.Kafka {
+	p = &placement{Placement: stored}
+	if p.Partitions == 1 || p.KeyFormat.Name == format.Kafka {
 		return p, nil
 	}
 	if p.decoder, err = format.NewDecoder(p.KeyFormat, p.KeyColumns, nil, schemas); err != nil {

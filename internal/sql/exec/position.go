@@ -75,12 +75,14 @@ func (t *Task) restore(position []byte) (rest []byte, err error) {
 	if version := r.Byte(); version != positionVersion {
 		r.Fail("version %d", version)
 	}
-	if t.c.mark.read(&r); t.inboxes != nil {
+	t.c.mark.read(&r)
+	if t.inboxes != nil {
 		t.inboxes.restore(&r)
 	} else if t.c.stage.Capture != nil {
 		t.source.feed.restore(&r)
 	} else if r.Len() > 0 {
-		if t.source.loadEnd = record.Offset(r.Varint(-1, math.MaxInt64)); r.Len() > 0 {
+		t.source.loadEnd = record.Offset(r.Varint(-1, math.MaxInt64))
+		if r.Len() > 0 {
 			t.source.compactedBelow = record.Offset(r.Varint(0, math.MaxInt64))
 		}
 	}

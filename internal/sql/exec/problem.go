@@ -94,7 +94,8 @@ func (c *taskContext) run(next consumer, b *batch) (cut int, err error) {
 	if len(b.rows) > 0 {
 		c.noteBuffer(&c.largestBatch, b.size()+c.arena.Size()+c.headerBytes)
 		c.lambdas.left = c.lambdas.perBatch
-		if err = next.consume(b); errors.Is(err, errCut) {
+		err = next.consume(b)
+		if errors.Is(err, errCut) {
 			err = nil
 		}
 		c.lambdas.spent += c.lambdas.perBatch - c.lambdas.left
@@ -123,7 +124,8 @@ func (c *taskContext) settle() error {
 			c.cut, c.stopped = p.origin, new(p.Problem)
 			return nil
 		}
-		if c.counters[p.Reason] += p.count; p.Reason == PartlyRead && errors.Is(p.Err, errPlaceholder) {
+		c.counters[p.Reason] += p.count
+		if p.Reason == PartlyRead && errors.Is(p.Err, errPlaceholder) {
 			c.incidents[Placeholder]++
 		}
 		if p.Err != nil {

@@ -65,7 +65,8 @@ func (o *ranking) number(b *batch, row int) {
 func (o *ranking) insert(b *batch, row int) {
 	limit := o.step.Limit
 	ranked := o.precedes(b, row, limit)
-	if o.checkOrder(b.key[row], b.time[row], ranked); !ranked {
+	o.checkOrder(b.key[row], b.time[row], ranked)
+	if !ranked {
 		return
 	}
 	rank := 1 + sort.Search(limit-1, func(i int) bool { return o.precedes(b, row, i+1) })
@@ -74,7 +75,8 @@ func (o *ranking) insert(b *batch, row int) {
 	for found := true; found && rank <= limit; rank++ {
 		var stored []byte
 		key := o.keyOf(b, row, rank)
-		if stored, found = o.rows.Get(key); found && o.step.Previous {
+		stored, found = o.rows.Get(key)
+		if found && o.step.Previous {
 			readValues(o.others, stored)
 			o.emit(rowPrevious, b, row, rank)
 		}

@@ -79,7 +79,8 @@ func (a *readAhead) streamHasReached(ends []SourceOffset) bool {
 func (a *readAhead) follow() (changed bool) {
 	o := a.join
 	o.streamTime = a.lowest()
-	if o.chained = slices.ContainsFunc(a.ordered, func(in *inbox) bool { return in.mark.chained }); o.chained {
+	o.chained = slices.ContainsFunc(a.ordered, func(in *inbox) bool { return in.mark.chained })
+	if o.chained {
 		o.streamTime = o.watermark // older rows may follow
 	}
 	o.caughtUp = a.barriers >= a.covering && !slices.ContainsFunc(a.ordered, func(in *inbox) bool { return !a.reached[in.number] })

@@ -63,7 +63,8 @@ func cutRebuild(position []byte) (p rebuildProgress, rest []byte) {
 	r := codec.NewReader(position)
 	if r.Byte() == rebuildVersion {
 		p.phase, p.partition = RebuildPhase(r.Uvarint(uint64(Reconciling))), int(r.Uvarint(math.MaxInt32))
-		if p.next = record.Offset(r.Varint(0, math.MaxInt64)); r.Err() == nil {
+		p.next = record.Offset(r.Varint(0, math.MaxInt64))
+		if r.Err() == nil {
 			return p, position[len(position)-r.Len():]
 		}
 	}
@@ -115,7 +116,8 @@ func (t *Task) startRebuild(progress rebuildProgress) (err error) {
 	if s := c.plan.Sink; s.KeyFormat.Name != format.Kafka {
 		r.keys.decoder, err = format.NewDecoder(s.KeyFormat, s.KeyColumns, nil, c.config.Schemas)
 	}
-	if t.rebuild = r; r.phase == Computing {
+	t.rebuild = r
+	if r.phase == Computing {
 		t.sink.withhold = r.withhold
 	}
 	return err
@@ -183,7 +185,8 @@ func (r *rebuild) withhold(to Target, result *record.Record) error {
 // after the query was created. It reports whether another step is needed: a barrier may also release waiting rows.
 func (r *rebuild) catchUp() (more bool) {
 	if r.ends == nil {
-		if more = r.barriers.await(1); !more {
+		more = r.barriers.await(1)
+		if !more {
 			return false
 		}
 		r.ends = r.barriers.barrier.ends

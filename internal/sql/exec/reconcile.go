@@ -70,7 +70,8 @@ func (r *Reconciler) Row(key []byte) (row []byte, found bool) {
 func (r *Reconciler) Put(key, row []byte) (differs bool) {
 	stored, found := r.rows.Get(key)
 	generation, old := cutGeneration(stored)
-	if differs = !found || !bytes.Equal(old, row); differs || generation != r.generation {
+	differs = !found || !bytes.Equal(old, row)
+	if differs || generation != r.generation {
 		r.buffer = append(binary.AppendUvarint(r.buffer[:0], r.generation), row...)
 		r.rows.Put(key, r.buffer)
 	}
@@ -79,7 +80,8 @@ func (r *Reconciler) Put(key, row []byte) (differs bool) {
 
 // Delete removes a key, and reports whether it had a row.
 func (r *Reconciler) Delete(key []byte) (existed bool) {
-	if _, existed = r.rows.Get(key); existed {
+	_, existed = r.rows.Get(key)
+	if existed {
 		r.rows.Delete(key)
 	}
 	return existed

@@ -67,7 +67,8 @@ func (r *reconciled) commit() {
 	_, err = r.state.Maintain()
 	r.check(err)
 	for key, row := range r.pending {
-		if delete(r.table, key); row != nil {
+		delete(r.table, key)
+		if row != nil {
 			r.table[key] = *row
 		}
 	}
@@ -167,7 +168,8 @@ func TestReconcilerSweepsAStateLargerThanMemoryAcrossCrashes(t *testing.T) {
 		r.commit()
 		calls := 0
 		for ; r.Sweeping(); calls++ {
-			if r.sweep(1 + random.IntN(400)); random.IntN(3) > 0 {
+			r.sweep(1 + random.IntN(400))
+			if random.IntN(3) > 0 {
 				r.commit()
 			}
 			r.crash()

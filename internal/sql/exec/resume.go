@@ -34,7 +34,8 @@ func (r *resumption) update(all []*inbox) {
 	if active && !r.active {
 		r.begin(all)
 	}
-	if r.active = active; !r.pending {
+	r.active = active
+	if !r.pending {
 		return
 	}
 	switch {

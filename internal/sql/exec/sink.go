@@ -78,8 +78,10 @@ func (w *sinkWriter) consume(b *batch) error {
 		bad := w.encode(b, row)
 		to, hash := w.place(r.Key)
 		if bad.Err == nil {
-			if bad.Err = c.env.Check(to, r); bad.Err != nil {
-				if bad.Err = w.dropHeaders(to, bad.Err); errors.Is(bad.Err, ErrNotYet) {
+			bad.Err = c.env.Check(to, r)
+			if bad.Err != nil {
+				bad.Err = w.dropHeaders(to, bad.Err)
+				if errors.Is(bad.Err, ErrNotYet) {
 					return ErrReopen
 				}
 			}
@@ -90,8 +92,11 @@ func (w *sinkWriter) consume(b *batch) error {
 		var err error
 		if bad.Err == nil {
 			err = w.write(to, hash)
-		} else if err = c.reject(b, row, bad, r); err == nil && w.sink.Table && r.Key != nil {
-			err = w.writeTombstone(to, hash, b.time[row])
+		} else {
+			err = c.reject(b, row, bad, r)
+			if err == nil && w.sink.Table && r.Key != nil {
+				err = w.writeTombstone(to, hash, b.time[row])
+			}
 		}
 		if err != nil {
 			return err
@@ -259,7 +264,8 @@ type change struct {
 func (b *changeBuffer) add(c *taskContext, to Target, hash uint32, r *record.Record) int {
 	if i, ok := b.latest[hash]; ok && r.Key != nil && b.records[i].Key != nil && bytes.Equal(b.records[i].Key, r.Key) {
 		previous := &b.records[i]
-		if previous.replaced = r.Timestamp <= max(previous.Timestamp, c.order.lookedUpFrom); previous.replaced {
+		previous.replaced = r.Timestamp <= max(previous.Timestamp, c.order.lookedUpFrom)
+		if previous.replaced {
 			c.noteMerged(previous.Timestamp, r.Timestamp)
 		}
 	}

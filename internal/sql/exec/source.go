@@ -67,7 +67,8 @@ func (s *source) step() (more bool, err error) {
 		}
 	}
 	before, lostBefore := in.Next(), s.lost
-	if err = in.fill(); s.lookedUp {
+	err = in.fill()
+	if s.lookedUp {
 		s.watchCompaction()
 	}
 	if n := in.Lost() - s.lost; n > 0 {
@@ -77,12 +78,14 @@ func (s *source) step() (more bool, err error) {
 			Topic: c.stage.Source.Topic, Partition: int32(c.config.ID.Index), Offset: before,
 		})
 	}
-	if more = len(in.window) > 0; more {
+	more = len(in.window) > 0
+	if more {
 		in.at, err = s.process(in.window[:min(len(in.window), s.limit)])
 		c.counters[RecordsIn] += int64(in.at)
 	}
 	done := int64(in.at)
-	if in.release(); s.lookedUp {
+	in.release()
+	if s.lookedUp {
 		c.incidents[TableGap] += int64(in.Next()-before) - (s.lost - lostBefore) - done
 	}
 	c.changed = c.changed || in.Next() != before

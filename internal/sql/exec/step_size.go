@@ -28,7 +28,8 @@ func newStepSize(memory int) stepSize {
 type stepOverflow struct{}
 
 func (s *stepSize) add(bytes int) {
-	if s.bytes += bytes; s.bytes > s.most {
+	s.bytes += bytes
+	if s.bytes > s.most {
 		panic(stepOverflow{})
 	}
 }

@@ -68,7 +68,14 @@ type evaluator struct {
 func newEvaluator(c *taskContext, step computation, vectors int, next consumer) *evaluator {
 	c.bufferBytes += vectors * nodeBytes
 	e := &evaluator{c: c, step: step, next: next, rows: 1, vectors: vectors}
-	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, Steps: &e.steps, Legacy: c.plan.Legacy(), Warn: c.failed}
+	e.functions = function.Context{
+		Arena:  &types.Arena{},
+		Random: c.config.Random,
+		Fail:   e.fail,
+		Steps:  &e.steps,
+		Legacy: c.plan.Legacy(),
+		Warn:   c.failed,
+	}
 	return e
 }
 
@@ -103,7 +110,8 @@ func (e *evaluator) consume(b *batch) error {
 			e.c.lambdas.spent += work
 			continue
 		}
-		if e.c.lambdas.left -= work; size > stepOutputBytes || work > stepLambdaSteps/2 {
+		e.c.lambdas.left -= work
+		if size > stepOutputBytes || work > stepLambdaSteps/2 {
 			e.rows = max(1, n/2)
 		} else if n >= e.rows {
 			e.rows = min(2*e.rows, 2*types.BatchRows)
@@ -230,7 +238,8 @@ func (s *filter) changes(b *batch) []int {
 		if passes {
 			passed = passed[1:]
 		}
-		if passes = passes || s.keepPrevious && b.kind[row] == rowPrevious; passes {
+		passes = passes || s.keepPrevious && b.kind[row] == rowPrevious
+		if passes {
 			kept = append(kept, row)
 		} else if previousPassed || s.everyChange {
 			kept, b.kind[row] = append(kept, row), rowDelete

@@ -149,7 +149,8 @@ func (o *latestRows) keyIn(partition int64, key []byte) []byte {
 func (o *latestRows) change(b *batch, row int) {
 	keys, key := o.step.Keys, b.key[row]
 	r := lastRecord{Claim{b.columns[keys].Ints[row], b.columns[keys+1].Ints[row]}, b.time[row], notDeleted}
-	if o.columns = o.columns[:0]; b.kind[row] == rowDelete {
+	o.columns = o.columns[:0]
+	if b.kind[row] == rowDelete {
 		r.tombstone = o.addTombstone(key, b.time[row])
 	} else {
 		o.columns = appendValues(o.columns, b.columns[keys+2:], row)
@@ -164,7 +165,8 @@ func (o *latestRows) change(b *batch, row int) {
 	previousTime, time := b.time[row], winner.time
 	if o.past != nil {
 		var current []byte
-		if columns = bytes.Clone(columns); known {
+		columns = bytes.Clone(columns)
+		if known {
 			current = before.appendTimelineRow(nil, columns)
 		}
 		time = o.correct(b, row, r, current, goesBack)
@@ -186,12 +188,14 @@ func (o *latestRows) change(b *batch, row int) {
 	case moves: // the winner's partition has gone back in time, so another partition's record wins again
 		columns = storedRow(o.superseded, o.keyIn(winner.Partition, key))
 		// A delete keeps the position of the record that caused it: see plan.Latest.
-		if o.setResult(b, row, false); winner.tombstone == notDeleted {
+		o.setResult(b, row, false)
+		if winner.tombstone == notDeleted {
 			o.setStored(key, winner, columns)
 		}
 		o.emitChange(winner, time, b.headers[row])
 	}
-	if o.save(key, columns); moves {
+	o.save(key, columns)
+	if moves {
 		o.superseded.Delete(o.keyIn(winner.Partition, key))
 	}
 	if !wins {
@@ -203,7 +207,8 @@ func (o *latestRows) change(b *batch, row int) {
 // emitChange emits o.result as the key's new row, or as its deletion.
 func (o *latestRows) emitChange(winner lastRecord, time int64, headers record.Headers) {
 	order, kind := o.result[o.step.Keys:], rowPut
-	if o.changes++; o.step.Superseded {
+	o.changes++
+	if o.step.Superseded {
 		order[0].Int, order[1].Int = winner.Time, winner.Partition
 	} else {
 		order[0].Int = o.changes
@@ -238,7 +243,8 @@ func (o *latestRows) setResult(b *batch, row int, superseded bool) {
 	}
 	if o.step.Superseded {
 		last := &o.result[len(o.result)-1]
-		if *last = (types.Value{}); superseded {
+		*last = types.Value{}
+		if superseded {
 			last.Int = 1
 		}
 	}
@@ -264,7 +270,8 @@ func (o *latestRows) addTombstone(key []byte, time int64) int64 {
 // resume forgets the keys that were deleted tombstoneAge ago, unless a partition is still further behind.
 func (o *latestRows) resume() (more bool, err error) {
 	for work := 0; o.first < o.end; o.first++ {
-		if work++; work > silentWork {
+		work++
+		if work > silentWork {
 			return true, nil
 		}
 		o.number = binary.AppendUvarint(o.number[:0], o.first)
@@ -274,7 +281,8 @@ func (o *latestRows) resume() (more bool, err error) {
 		if processedAt, time := head[0].Int, head[1].Int; o.c.now-processedAt < tombstoneAge.Milliseconds() || o.watermark < time {
 			break
 		}
-		if o.load(key); !o.keysCanMove() && len(o.records) == 1 && o.records[0].tombstone == int64(o.first) {
+		o.load(key)
+		if !o.keysCanMove() && len(o.records) == 1 && o.records[0].tombstone == int64(o.first) {
 			o.keys.Delete(key)
 		}
 		o.tombstones.Delete(o.number)

@@ -196,7 +196,8 @@ func (t *Task) rewindTimers(by int64) {
 	}
 	if s := t.inboxes; s != nil {
 		s.resumption.settledAt -= by
-		if s.confirmation.startedAt -= by; s.clock.idleSince != Never {
+		s.confirmation.startedAt -= by
+		if s.clock.idleSince != Never {
 			s.clock.idleSince -= by
 		}
 	}
@@ -222,7 +223,8 @@ func (t *Task) Step(now int64) (status Status, err error) {
 		return Status{}, err
 	}
 	status.WakeAt = Never
-	if status.More, err = t.boundedWork(); errors.Is(err, ErrNotYet) {
+	status.More, err = t.boundedWork()
+	if errors.Is(err, ErrNotYet) {
 		status.More, status.WakeAt = false, now+retryInterval
 	} else if err != nil {
 		return Status{}, err

@@ -91,7 +91,8 @@ func (t *Task) joinChain() error {
 	if c.mark.chained {
 		return nil
 	}
-	if c.mark.chained, c.changed = true, true; t.exchange == nil {
+	c.mark.chained, c.changed = true, true
+	if t.exchange == nil {
 		return nil
 	}
 	return t.exchange.sendMarks() // the receivers must know it before the first row
@@ -121,7 +122,8 @@ func (k *chainClock) publish() (mayIdle bool, wakeAt int64) {
 	if quietAt := c.lastRowAt + quietInterval; c.now < quietAt && k.flushRound == 0 && time > c.mark.progress {
 		time, wakeAt = c.mark.progress, quietAt
 	}
-	if c.mark.time = max(c.mark.time, time); k.reached >= k.flushRound {
+	c.mark.time = max(c.mark.time, time)
+	if k.reached >= k.flushRound {
 		k.flushRound = 0
 	}
 	return latest != nil && (latest.Idle || k.untimed(latest)), wakeAt

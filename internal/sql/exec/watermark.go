@@ -42,7 +42,8 @@ func (c *taskContext) bounded() bool { return c.plan.Mode == plan.History || c.p
 func (w *watermarkClock) read(all []*inbox) int64 {
 	highest, idle, done := int64(noTime), true, true
 	for _, in := range all {
-		if idle, done = idle && !in.holdsBack(), done && in.mark.done; !in.timeless {
+		idle, done = idle && !in.holdsBack(), done && in.mark.done
+		if !in.timeless {
 			highest = max(highest, in.mark.time)
 		}
 	}

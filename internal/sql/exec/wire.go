@@ -119,10 +119,12 @@ func (m *mark) read(r *codec.Reader) {
 	flags := r.Byte()
 	m.idle, m.done, m.loaded, m.chained = flags&flagIdle != 0, flags&flagDone != 0, flags&flagLoaded != 0, flags&flagChained != 0
 	m.time, m.progress = r.Varint(noTime, math.MaxInt64), r.Varint(noTime, math.MaxInt64)
-	if m.lost = (lostPast{}); flags&flagLost != 0 {
+	m.lost = lostPast{}
+	if flags&flagLost != 0 {
 		m.lost = lostPast{rows: r.Varint(0, math.MaxInt64), keys: r.Varint(0, math.MaxInt64)}
 	}
-	if m.merged = (Period{}); flags&flagMerged != 0 {
+	m.merged = Period{}
+	if flags&flagMerged != 0 {
 		m.merged = Period{From: r.Varint(0, math.MaxInt64), Until: r.Varint(0, math.MaxInt64)}
 	}
 	m.offsets = m.offsets[:0]

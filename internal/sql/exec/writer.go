@@ -22,7 +22,8 @@ func ReadWriterMark(position []byte) WriterMark {
 	r := codec.NewReader(position)
 	version := r.Byte()
 	var m mark
-	if m.read(&r); version != positionVersion || r.Err() != nil {
+	m.read(&r)
+	if version != positionVersion || r.Err() != nil {
 		m = unheard()
 	}
 	return WriterMark{Time: m.time, Idle: m.idle, mark: m}
@@ -46,7 +47,8 @@ func (r *Round) SetTime(before, after []WriterMark, now int64) {
 	}
 	r.Idle = true
 	for _, m := range after {
-		if r.Idle = r.Idle && m.Idle; m.Idle {
+		r.Idle = r.Idle && m.Idle
+		if m.Idle {
 			m.Time = idleTime(m.Time, now)
 		}
 		lowest = min(lowest, m.Time)
@@ -98,7 +100,8 @@ func UsesTime(p *plan.Plan) bool { return p.HasWindows() || WaitsForBarriers(p) 
 func (c *taskContext) noteResult(time int64) {
 	c.lastRowAt = c.now
 	if time > c.mark.progress && len(c.stage.Inputs) == 0 && !InFuture(time, c.now) {
-		if c.mark.progress = time; !c.mark.chained {
+		c.mark.progress = time
+		if !c.mark.chained {
 			c.mark.time = time
 		}
 	}

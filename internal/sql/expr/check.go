@@ -92,7 +92,8 @@ func (n *Node) size() int {
 
 // spend counts work against maxCheckSteps.
 func (c *checker) spend(at syntax.Node, steps int) {
-	if c.steps += steps; c.steps > maxCheckSteps {
+	c.steps += steps
+	if c.steps > maxCheckSteps {
 		failTooLarge(at)
 	}
 }
@@ -230,7 +231,8 @@ func (c *checker) logical(e *syntax.Logical) *Node {
 
 // share lets use refer to n several times, although n is computed once.
 func (c *checker) share(n *Node, use func(*Node) *Node) *Node {
-	if n = c.fold(n); len(n.Args) == 0 {
+	n = c.fold(n)
+	if len(n.Args) == 0 {
 		return use(n)
 	}
 	body := use(&Node{Op: OpVariable, Type: n.Type, Index: len(c.variables)})
@@ -358,7 +360,8 @@ func (c *checker) call(at syntax.Node, name string, args ...*Node) *Node {
 func Arguments(nodes []*Node) []function.Arg {
 	args := make([]function.Arg, len(nodes))
 	for i, n := range nodes {
-		if args[i].Type = n.Type; n.Op == OpConstant {
+		args[i].Type = n.Type
+		if n.Op == OpConstant {
 			args[i].Const, args[i].Unit = new(n.Value()), n.Name != ""
 		}
 	}

@@ -69,7 +69,8 @@ func (c *checker) transform(e *syntax.Call) *Node {
 		}
 		n.Args = append(n.Args, body)
 	}
-	if n.Type = types.ArrayOf(n.Args[1].Type); len(l.params) == 2 {
+	n.Type = types.ArrayOf(n.Args[1].Type)
+	if len(l.params) == 2 {
 		n.Type = types.MapOf(n.Args[1].Type, n.Args[2].Type)
 	}
 	return n
@@ -90,7 +91,8 @@ func (c *checker) reduce(e *syntax.Call) *Node {
 	t := initial.Type
 	body := c.body(l, 2, append([]*types.Type{t}, l.params...))
 	if wider := commonOrFail(e.Args[2], t, body.Type, "the state of REDUCE"); !wider.Equal(t) {
-		if t = wider; t.Kind == types.Decimal {
+		t = wider
+		if t.Kind == types.Decimal {
 			t = types.DecimalOf(max(t.Precision, sumPrecision), t.Scale)
 		}
 		body = c.body(l, 2, append([]*types.Type{t}, l.params...))

@@ -103,7 +103,8 @@ func (c *checker) unifyAll(at []syntax.Expr, nodes []*Node, where string) ([]*No
 		if wider == nil {
 			failMixed(at[i], t, n.Type, where)
 		}
-		if t = wider; t.Nested() {
+		t = wider
+		if t.Nested() {
 			must(t, syntax.CheckTypeSize(at[i], t))
 		}
 	}
@@ -141,7 +142,8 @@ func (c *checker) unify(at syntax.Node, t *types.Type, n *Node) *types.Type {
 			}
 			slot = &wider.Fields[wider.FieldIndex(name)].Type
 		}
-		if *slot = c.unify(at, *slot, part); *slot == nil {
+		*slot = c.unify(at, *slot, part)
+		if *slot == nil {
 			return nil
 		}
 	}

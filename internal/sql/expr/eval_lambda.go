@@ -58,7 +58,8 @@ func (e *lambda) eval(f *frame, rows []int) *types.Vector {
 		if shared != nil {
 			allowed = min(allowed, max(*shared, 0))
 		}
-		if e.steps, e.frame.steps = allowed, f.steps; f.steps == nil {
+		e.steps, e.frame.steps = allowed, f.steps
+		if f.steps == nil {
 			e.frame.steps = &e.steps
 		}
 		for _, c := range e.captures {
@@ -101,7 +102,8 @@ func (e *lambda) run(outer *frame, row int) ([]*types.Vector, error) {
 	for _, c := range e.captures {
 		cost += len(c.value.Bytes) / bytesPerStep
 	}
-	if *f.steps -= n * cost; *f.steps < 0 {
+	*f.steps -= n * cost
+	if *f.steps < 0 {
 		return nil, errTooMuchWork
 	}
 	for len(e.rows) < n {
@@ -177,7 +179,8 @@ func (e *lambda) reduce(f *frame, row int, rest []byte, state types.Value) types
 		if err != nil {
 			return f.keep(row, nil, err)
 		}
-		if state = results[0].At(0); len(state.Bytes) > 0 {
+		state = results[0].At(0)
+		if len(state.Bytes) > 0 {
 			e.states[turn] = append(e.states[turn][:0], state.Bytes...)
 			state.Bytes = e.states[turn]
 			*e.frame.steps -= len(state.Bytes) / bytesPerStep

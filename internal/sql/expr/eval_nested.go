@@ -49,7 +49,8 @@ func valueAt(m types.Value, keyType *types.Type, key types.Value) types.Value {
 	for rest := m.Bytes; len(rest) > 0; {
 		var k, v types.Value
 		k, rest = types.ReadValue(rest)
-		if v, rest = types.ReadValue(rest); function.Equal(keyType, k, key) {
+		v, rest = types.ReadValue(rest)
+		if function.Equal(keyType, k, key) {
 			return v
 		}
 	}

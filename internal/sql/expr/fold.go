@@ -37,7 +37,8 @@ func (c *checker) compute(n *Node) *Node {
 	}
 	left := maxLambdaSteps - c.foldedSteps
 	v, err := Evaluate(&function.Context{Arena: &c.arena, Steps: &left}, n)
-	if c.foldedSteps = maxLambdaSteps - left; err != nil || left <= 0 || len(v.Bytes) > maxFoldedBytes {
+	c.foldedSteps = maxLambdaSteps - left
+	if err != nil || left <= 0 || len(v.Bytes) > maxFoldedBytes {
 		return n
 	}
 	return Constant(v, n.Type)

@@ -51,7 +51,8 @@ func (n *Node) formatOperation(args []string) string {
 	word := strings.ToUpper(string(n.Op))
 	switch n.Op {
 	case OpCall:
-		if word = n.Name; n.isOperator() && len(args) == 1 {
+		word = n.Name
+		if n.isOperator() && len(args) == 1 {
 			return word + args[0]
 		} else if n.isOperator() {
 			return strings.Join(args, " "+word+" ")

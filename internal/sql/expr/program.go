@@ -152,7 +152,8 @@ func Evaluate(c *function.Context, n *Node) (types.Value, error) {
 		return types.NullValue, err
 	}
 	silent := *c
-	if silent.Fail = nil; silent.Steps == nil {
+	silent.Fail = nil
+	if silent.Steps == nil {
 		silent.Steps = new(MaxRowSteps)
 	}
 	v := p.Eval(&silent, nil, []int{0}).At(0)

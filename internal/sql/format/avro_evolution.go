@@ -127,7 +127,8 @@ func (b *evolutionBuilder) addField(e *Evolution, f *schema.ShapeField, t *types
 	if f.HasDefault {
 		in := newAvroInput(f.Default, &reading{Arena: new(types.Arena)})
 		v := b.compiler.reader(f.Shape, t, nil)(&in)
-		if e.BadDefault = in.Err != nil; !e.BadDefault && !v.Null {
+		e.BadDefault = in.Err != nil
+		if !e.BadDefault && !v.Null {
 			e.Default = types.AppendValue(nil, v)
 			b.size += len(e.Default)
 		}

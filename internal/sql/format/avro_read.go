@@ -121,7 +121,8 @@ func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, spec S
 		*in = newAvroInput(data, a)
 		i := 0
 		if s.Kind == "union" && !unwrapped {
-			if i, _ = in.Index(len(branches)); in.Err != nil {
+			i, _ = in.Index(len(branches))
+			if in.Err != nil {
 				return false, in.Err
 			}
 		}
@@ -138,7 +139,8 @@ func (c avroCompiler) record(s *schema.Shape, columns []types.Field, wanted []bo
 	var reads []fieldRead
 	for i, positions := range fields {
 		shape := s.Fields[i].Shape
-		if positions = slices.DeleteFunc(positions, func(column int) bool { return wanted != nil && !wanted[column] }); len(positions) == 0 {
+		positions = slices.DeleteFunc(positions, func(column int) bool { return wanted != nil && !wanted[column] })
+		if len(positions) == 0 {
 			reads = append(reads, fieldRead{shape: shape})
 		}
 		for j, column := range positions {
@@ -156,10 +158,13 @@ func (c avroCompiler) record(s *schema.Shape, columns []types.Field, wanted []bo
 		for i := 0; i < len(reads) && in.Step(1); i++ {
 			if r := &reads[i]; r.read == nil {
 				in.skip(r.shape, 1)
-			} else if row[r.column] = r.read(in); in.Err != nil {
-				in.Err = inColumn(columns[r.column].Name, in.Err)
-			} else if in.reading.unnamed {
-				in.reading.nameLoss(columns[r.column].Name)
+			} else {
+				row[r.column] = r.read(in)
+				if in.Err != nil {
+					in.Err = inColumn(columns[r.column].Name, in.Err)
+				} else if in.reading.unnamed {
+					in.reading.nameLoss(columns[r.column].Name)
+				}
 			}
 		}
 	}

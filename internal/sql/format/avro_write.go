@@ -144,7 +144,8 @@ func avroDecimalWriter(s *schema.Shape, t *types.Type) valueWriter {
 	var unscaled []byte
 	to := scalarType(s)
 	return func(dst []byte, v types.Value) (_ []byte, err error) {
-		switch unscaled, err = appendUnscaled(unscaled[:0], t, v, to); {
+		unscaled, err = appendUnscaled(unscaled[:0], t, v, to)
+		switch {
 		case err != nil:
 			return nil, err
 		case s.Kind == "bytes":

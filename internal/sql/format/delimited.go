@@ -72,7 +72,8 @@ func (d *delimited) cutField(data []byte, a *reading) (field, rest []byte, more 
 		if end < 0 {
 			return nil, nil, false, errQuote
 		}
-		if field, rest = append(field, rest[:end]...), rest[end+1:]; len(rest) == 0 || rest[0] != '"' {
+		field, rest = append(field, rest[:end]...), rest[end+1:]
+		if len(rest) == 0 || rest[0] != '"' {
 			break
 		}
 		field, rest = append(field, '"'), rest[1:]
@@ -99,7 +100,8 @@ func (d *delimited) write(dst []byte, row []types.Value) ([]byte, error) {
 		}
 		dst = append(dst, '"')
 		for _, c := range d.scratch {
-			if dst = append(dst, c); c == '"' {
+			dst = append(dst, c)
+			if c == '"' {
 				dst = append(dst, c)
 			}
 		}

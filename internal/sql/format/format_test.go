@@ -90,7 +90,10 @@ var (
 	allColumns = append(slices.Clone(scalarColumns),
 		types.Field{Name: "L", Type: types.ArrayOf(types.IntType)},
 		types.Field{Name: "M", Type: types.MapOf(types.StringType, types.ArrayOf(types.StringType))},
-		types.Field{Name: "N", Type: types.StructOf(columnsOf(types.DoubleType, types.ArrayOf(types.StructOf(columnsOf(types.StringType)...)))...)})
+		types.Field{
+			Name: "N",
+			Type: types.StructOf(columnsOf(types.DoubleType, types.ArrayOf(types.StructOf(columnsOf(types.StringType)...)))...),
+		})
 	nestedSpecs = []Spec{
 		{Name: JSON},
 		{Name: JSONSR},
@@ -144,7 +147,10 @@ func TestEveryTypeSurvivesEveryFormat(t *testing.T) {
 
 func TestDecodeText(t *testing.T) {
 	columns := columnsOf(types.IntType, types.StringType, types.DecimalOf(4, 2))
-	decoders := map[Name]*Decoder{JSON: must(NewDecoder(Spec{Name: JSON}, columns, nil, nil)), Delimited: must(NewDecoder(Spec{Name: Delimited}, columns, nil, nil))}
+	decoders := map[Name]*Decoder{
+		JSON:      must(NewDecoder(Spec{Name: JSON}, columns, nil, nil)),
+		Delimited: must(NewDecoder(Spec{Name: Delimited}, columns, nil, nil)),
+	}
 	for _, c := range []struct {
 		name       Name
 		data, want string
@@ -178,7 +184,8 @@ func TestDecodeText(t *testing.T) {
 
 func TestLastEntryOfAMapWins(t *testing.T) {
 	typ := types.MapOf(types.StringType, types.IntType)
-	if got := string(AppendJSON(nil, typ, must(ParseJSON(new(types.Arena), typ, []byte(`{"z":1,"a":2,"z":3,"b":4}`))))); got != `{"a":2,"z":3,"b":4}` {
+	got := string(AppendJSON(nil, typ, must(ParseJSON(new(types.Arena), typ, []byte(`{"z":1,"a":2,"z":3,"b":4}`)))))
+	if got != `{"a":2,"z":3,"b":4}` {
 		t.Error(got)
 	}
 }
@@ -212,7 +219,8 @@ func TestWindowsFollowKeys(t *testing.T) {
 	for window, want := range map[Window]string{Hopping: "6b0000000000000005", Session: "6b00000000000000070000000000000005"} {
 		s := Spec{Window: window, WindowSize: 2}
 		data := s.AppendWindow([]byte("k"), 5, 7)
-		if key, start, end, err := s.CutWindow(data); hex.EncodeToString(data) != want || string(key) != "k" || start != 5 || end != 7 || err != nil {
+		key, start, end, err := s.CutWindow(data)
+		if hex.EncodeToString(data) != want || string(key) != "k" || start != 5 || end != 7 || err != nil {
 			t.Errorf("%s: %x is read as %q, %d, %d, %v", window, data, key, start, end, err)
 		}
 		if _, _, _, err := s.CutWindow(data[2:]); err == nil {
@@ -261,7 +269,8 @@ func TestForeignSchemas(t *testing.T) {
 		s, schemas := Spec{Name: c.name}, registry{1: compile(c.name.Language(), c.schema)}
 		columns := must(s.Infer(schemas[1]))
 		data := append(schema.AppendID(nil, 1), must(schemas[1].Encode([]byte(c.value)))...)
-		if got := show(must(NewDecoder(s, columns, nil, schemas)), columns, data); got != c.shown || types.StructOf(columns...).String() != c.columns {
+		got := show(must(NewDecoder(s, columns, nil, schemas)), columns, data)
+		if got != c.shown || types.StructOf(columns...).String() != c.columns {
 			t.Errorf("%s: got %s as %s", c.name, got, types.StructOf(columns...))
 		}
 	}
@@ -290,7 +299,8 @@ func TestSchemaThatHasNotArrivedIsLookedUpAgain(t *testing.T) {
 	if _, _, err := d.DecodeValues(data, nil, new(types.Arena)); !errors.Is(err, ErrNotYet) {
 		t.Fatal(err)
 	}
-	if schemas[1] = c; show(d, columns, data) != "[1]" {
+	schemas[1] = c
+	if show(d, columns, data) != "[1]" {
 		t.Error(show(d, columns, data))
 	}
 }
@@ -311,7 +321,8 @@ func TestAvroWorkIsBounded(t *testing.T) {
 func TestRepeatedJSONMemberIsBounded(t *testing.T) {
 	columns := columnsOf(types.ArrayOf(types.StructOf(columnsOf(slices.Repeat([]*types.Type{types.IntType}, 1000)...)...)))
 	member := `"A":[` + strings.Repeat("{},", 999) + "{}],"
-	if got := show(must(NewDecoder(Spec{Name: JSON}, columns, nil, nil)), columns, []byte("{"+strings.Repeat(member, 40)+`"A":null}`)); got != errTooLarge.Error() {
+	got := show(must(NewDecoder(Spec{Name: JSON}, columns, nil, nil)), columns, []byte("{"+strings.Repeat(member, 40)+`"A":null}`))
+	if got != errTooLarge.Error() {
 		t.Error(got)
 	}
 }
@@ -341,7 +352,8 @@ func transcoder(t testing.TB, s Spec, columns []types.Field, text string) func()
 		arena.Reset()
 		_, readErr := d.Decode(data, nil, vectors, 0, &arena)
 		var err error
-		if out, _, err = e.Append(out[:0], vectors, 0); cmp.Or(readErr, err) != nil {
+		out, _, err = e.Append(out[:0], vectors, 0)
+		if cmp.Or(readErr, err) != nil {
 			t.Fatal(readErr, err)
 		}
 	}
@@ -360,7 +372,8 @@ func TestNoAllocationPerRow(t *testing.T) {
 }
 
 func BenchmarkDecodeAndEncode(b *testing.B) {
-	columns := columnsOf(types.BigIntType, types.BigIntType, types.BigIntType, types.StringType, types.StringType, types.TimestampType, types.StringType)
+	columns := columnsOf(types.BigIntType, types.BigIntType, types.BigIntType,
+		types.StringType, types.StringType, types.TimestampType, types.StringType)
 	bid := `{"A":1007,"B":2001,"C":73134520,"D":"channel-7568","E":"https://shop.example/a/b/item.htm?query=1","F":1700000000000,"G":"` + strings.Repeat("x", 100) + `"}`
 	for _, name := range []Name{JSON, Avro, Protobuf, Delimited} {
 		b.Run(string(name), func(b *testing.B) {

@@ -15,7 +15,9 @@ import (
 )
 
 func FuzzJSONAgainstStandardLibrary(f *testing.F) {
-	for _, seed := range []string{fullRow, `"\ud83d\ude00\ud83dx\/ 0123456789"`, `-0.1e+2`, `01`, `1.`, `-`, `[1,]`, `{"a" 1}`, "\"a\tb\"", `nul`, ``, `[[],{}] `, "1\x00"} {
+	for _, seed := range []string{
+		fullRow, `"\ud83d\ude00\ud83dx\/ 0123456789"`, `-0.1e+2`, `01`, `1.`, `-`, `[1,]`, `{"a" 1}`, "\"a\tb\"", `nul`, ``, `[[],{}] `, "1\x00",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -36,7 +36,8 @@ func (s Spec) Infer(c *schema.Compiled) ([]types.Field, error) {
 		t = in.message(m, 0)
 	} else {
 		root := c.Shape()
-		if t = in.shape(root, 0); len(valueBranches(root)) > 1 && !s.Unwrapped {
+		t = in.shape(root, 0)
+		if len(valueBranches(root)) > 1 && !s.Unwrapped {
 			return nil, errors.New("the schema is a union of several types: list the columns that you need")
 		}
 	}
@@ -64,7 +65,8 @@ type inference struct {
 
 // visit counts a type, and reports whether the inference goes on.
 func (in *inference) visit(depth int) bool {
-	if in.count++; in.err == nil && (in.count > maxInferredTypes || depth > maxDepth) {
+	in.count++
+	if in.err == nil && (in.count > maxInferredTypes || depth > maxDepth) {
 		in.err = errEndless
 	}
 	return in.err == nil

@@ -37,7 +37,8 @@ func Rare(part, all int) bool { return part*rareOneIn < all }
 
 // Add adds a value, which need not be JSON.
 func (j *JSONSample) Add(data []byte) {
-	if j.values++; j.values == earlyValues {
+	j.values++
+	if j.values == earlyValues {
 		j.used = max(j.used, maxInferredTypes-maxLateTypes)
 	}
 	_, data, _ = schema.CutID(data)
@@ -92,7 +93,8 @@ func (j *JSONSample) add(s *sampled, data []byte, pos int) int {
 		}
 		return pos
 	case c == '[':
-		if s.counts[jsonArray]++; s.element == nil && j.used < maxInferredTypes {
+		s.counts[jsonArray]++
+		if s.element == nil && j.used < maxInferredTypes {
 			s.element = new(sampled)
 			j.used++
 		}
@@ -160,7 +162,8 @@ func (in *Inferred) typeOf(name string, s *sampled) *types.Type {
 	if usual == jsonText || usual == jsonStruct && len(s.names) == 0 {
 		return types.StringType
 	}
-	switch in.Lossy = in.Lossy || most < all || s.fraction && s.long; {
+	in.Lossy = in.Lossy || most < all || s.fraction && s.long
+	switch {
 	case usual == jsonArray:
 		return types.ArrayOf(in.typeOf(name, s.element))
 	case usual == jsonStruct:

@@ -129,7 +129,8 @@ func (d *LenientDecoder) watchValue(r *jsonReader, name string) {
 	if r == nil {
 		return
 	}
-	if d.watchValue(r.item, name); r.object != nil {
+	d.watchValue(r.item, name)
+	if r.object != nil {
 		d.watchObject(r.object, true)
 	}
 	// A STRING holds the text of any value. A JSON schema's types are declared, so only truncation is prevented.

@@ -87,7 +87,8 @@ func (r *jsonReader) follow(s *schema.Shape) {
 	if r == nil {
 		return
 	}
-	switch s = valueShape(s); r.typ.Kind {
+	s = valueShape(s)
+	switch r.typ.Kind {
 	case types.Struct:
 		r.object.follow(s)
 	case types.Array:
@@ -164,7 +165,8 @@ func (r *envelopeReader) read(data, header []byte, row []types.Value, a *reading
 		return s.reader.read(data, header, row, a)
 	}
 	if payload, closed := bytes.CutSuffix(bytes.TrimRight(data[len(s.head):], " \t\r\n"), []byte("}")); closed {
-		if null, err = s.reader.read(payload, nil, row, a); err == nil || checkEnd(payload, jsonscan.Value(payload, 0, 0)) == nil {
+		null, err = s.reader.read(payload, nil, row, a)
+		if err == nil || checkEnd(payload, jsonscan.Value(payload, 0, 0)) == nil {
 			return null, err
 		}
 	}
@@ -195,11 +197,13 @@ func (r *envelopeReader) schemaOf(data []byte) (s envelopeSchema) {
 	if !more {
 		return s
 	}
-	if pos = afterMember(data, pos, payloadMember); pos < 0 {
+	pos = afterMember(data, pos, payloadMember)
+	if pos < 0 {
 		return s
 	}
 	s = envelopeSchema{head: bytes.Clone(data[:pos]), reader: r.compile(data[start:end])}
-	if r.knownBytes += pos; len(r.known) == maxCachedSchemas || r.knownBytes > maxCachedSchemaBytes {
+	r.knownBytes += pos
+	if len(r.known) == maxCachedSchemas || r.knownBytes > maxCachedSchemaBytes {
 		r.known, r.knownBytes = nil, pos
 	}
 	r.known = append(r.known, s)

@@ -26,7 +26,8 @@ func ParseJSON(a *types.Arena, t *types.Type, text []byte) (types.Value, error) 
 
 // checkEnd returns an error unless only white space follows pos.
 func checkEnd(data []byte, pos int) error {
-	if _, pos = jsonscan.Peek(data, pos); pos != len(data) {
+	_, pos = jsonscan.Peek(data, pos)
+	if pos != len(data) {
 		return jsonscan.ErrorAt(pos)
 	}
 	return nil
@@ -63,7 +64,8 @@ func (r *jsonRow) read(data, _ []byte, row []types.Value, a *reading) (null bool
 	case r.bare != nil:
 		row[0], pos, err = r.bare.value(data, pos, a)
 	default:
-		if pos = jsonscan.Value(data, pos, 0); pos >= 0 && c != 'n' && r.object != nil {
+		pos = jsonscan.Value(data, pos, 0)
+		if pos >= 0 && c != 'n' && r.object != nil {
 			err = errNotAnObject
 		}
 	}
@@ -107,7 +109,8 @@ func newJSONReader(t *types.Type) *jsonReader {
 // value reads white space and a value, and returns the position after it.
 func (r *jsonReader) value(data []byte, pos int, a *reading) (v types.Value, end int, err error) {
 	if l := r.logical; l != nil {
-		if v, end, err = l.reader.value(data, pos, a); err == nil { // otherwise it has the ordinary form, as a decimal may
+		v, end, err = l.reader.value(data, pos, a)
+		if err == nil { // otherwise it has the ordinary form, as a decimal may
 			v, err = l.read(v, a)
 			return v, end, err
 		}
@@ -130,12 +133,14 @@ func (r *jsonReader) value(data []byte, pos int, a *reading) (v types.Value, end
 		return r.entries(data, pos, a)
 	case c == '{' && kind == types.Struct:
 		setNull(r.fields)
-		if end, err = r.object.read(data, pos, r.fields, a); err == nil {
+		end, err = r.object.read(data, pos, r.fields, a)
+		if err == nil {
 			v, err = r.builder.structOf(r.fields, a.Arena)
 		}
 		return v, end, err
 	}
-	if end = jsonscan.Value(data, pos, 0); end < 0 {
+	end = jsonscan.Value(data, pos, 0)
+	if end < 0 {
 		return v, end, jsonscan.ErrorAt(end)
 	}
 	switch text, number := data[pos:end], c <= '9'; {
@@ -169,7 +174,8 @@ func (r *jsonReader) items(data []byte, pos int, a *reading) (v types.Value, end
 	r.builder.reset()
 	pos, more := jsonscan.Enter(data, pos, ']')
 	for ; more; pos, more = jsonscan.Advance(data, pos, ']') {
-		if v, pos, err = r.item.value(data, pos, a); err == nil {
+		v, pos, err = r.item.value(data, pos, a)
+		if err == nil {
 			err = r.builder.addItem(r.typ.Kind, v)
 		}
 		if err != nil {
@@ -260,8 +266,11 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *reading) (
 		m := &o.members[i]
 		if len(m.text) > 0 && bytes.HasPrefix(data[pos:], m.text) {
 			pos += len(m.text)
-		} else if pos = o.learn(m, data, pos, a); pos < 0 {
-			break
+		} else {
+			pos = o.learn(m, data, pos, a)
+			if pos < 0 {
+				break
+			}
 		}
 		if o.watch != nil {
 			o.watch(m, row)
@@ -296,10 +305,12 @@ func (o *jsonObject) learn(m *jsonMember, data []byte, pos int, a *reading) int 
 		return end
 	}
 	m.field, m.exact = o.names.find(stringContent(data[pos+1:nameEnd], escaped, a))
-	if m.unknown = m.field < 0; !m.unknown && o.readers[m.field] == nil {
+	m.unknown = m.field < 0
+	if !m.unknown && o.readers[m.field] == nil {
 		m.field = -1
 	}
-	if m.text = m.text[:0]; end-pos <= rememberedText {
+	m.text = m.text[:0]
+	if end-pos <= rememberedText {
 		m.text = append(m.text, data[pos:end]...)
 	}
 	return end

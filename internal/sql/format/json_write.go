@@ -116,7 +116,8 @@ func (s jsonStyle) appendNested(dst []byte, t *types.Type, items []byte) []byte 
 // appendKey appends the key of a MAP, which in JSON is a string whatever its type.
 func (s jsonStyle) appendKey(dst []byte, t *types.Type, key types.Value) []byte {
 	start := len(dst)
-	if dst = s.append(dst, t, key); dst[start] == '"' {
+	dst = s.append(dst, t, key)
+	if dst[start] == '"' {
 		return dst
 	}
 	end := len(dst)

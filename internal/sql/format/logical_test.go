@@ -30,7 +30,12 @@ func (r registering) Schema(_ string, ref schema.Ref) (*schema.Compiled, error) 
 
 // written returns a value as a connector writes it in a format, with the converter's defaults.
 func written(format Name, schemas registry, d connect.Datum) []byte {
-	name := map[Name]string{JSON: ".JsonConverter", JSONSR: ".JsonSchemaConverter", Avro: ".AvroConverter", Protobuf: ".ProtobufConverter"}[format]
+	name := map[Name]string{
+		JSON:     ".JsonConverter",
+		JSONSR:   ".JsonSchemaConverter",
+		Avro:     ".AvroConverter",
+		Protobuf: ".ProtobufConverter",
+	}[format]
 	classes := converters.Classes()
 	class := classes[slices.IndexFunc(classes, func(c *converters.Class) bool { return strings.HasSuffix(c.Names[0], name) })]
 	config, _ := plugin.Parse(class.Settings, nil)
@@ -47,7 +52,10 @@ func TestLogicalTypes(t *testing.T) {
 	unscaled := connect.Bytes(connect.AppendUnscaled(nil, big.NewInt(-12345)))
 	fixed, variable := named(connect.TypeBytes, connect.DecimalName), named(connect.TypeStruct, variableDecimalName)
 	fixed.Parameters = []connect.Parameter{{Name: connect.ScaleParameter, Value: "2"}}
-	variable.Fields = []connect.Field{{Name: "scale", Schema: &connect.Schema{Type: connect.TypeInt32}}, {Name: "value", Schema: &connect.Schema{Type: connect.TypeBytes}}}
+	variable.Fields = []connect.Field{
+		{Name: "scale", Schema: &connect.Schema{Type: connect.TypeInt32}},
+		{Name: "value", Schema: &connect.Schema{Type: connect.TypeBytes}},
+	}
 	thousandths := connect.Struct([]connect.Value{connect.Int(3), unscaled})
 	item := number("MicroTimestamp")
 	item.Optional = false
@@ -101,7 +109,8 @@ func TestLogicalTypes(t *testing.T) {
 func TestEnvelopes(t *testing.T) {
 	const (
 		micros  = `{"schema":{"type":"struct","fields":[{"type":"int64","name":"io.debezium.time.MicroTimestamp","field":"a"}]},"payload":`
-		decimal = `{"schema":{"type":"struct","fields":[{"type":"bytes","name":"` + connect.DecimalName + `","parameters":{"scale":"1"},"field":"b"}]},"payload":`
+		decimal = `{"schema":{"type":"struct","fields":[{"type":"bytes","name":"` + connect.DecimalName +
+			`","parameters":{"scale":"1"},"field":"b"}]},"payload":`
 		sevenMs = `"1970-01-01T00:00:00.007"`
 	)
 	row := columnsOf(types.TimestampType, types.DecimalOf(4, 1))

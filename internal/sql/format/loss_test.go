@@ -48,7 +48,8 @@ func TestChangedValuesAreKeptAndReported(t *testing.T) {
 		if loss := d.Loss(); got != c.shown || !errors.Is(loss, c.loss) || loss != nil && !strings.HasPrefix(loss.Error(), "column `V`: ") {
 			t.Errorf("%s %q: got %s and %v, want %s and %v", c.name, c.data, got, loss, c.shown, c.loss)
 		}
-		if show(d, columns, nil); d.Loss() != nil {
+		show(d, columns, nil)
+		if d.Loss() != nil {
 			t.Errorf("%s %q: the next record has the loss too", c.name, c.data)
 		}
 	}

@@ -32,7 +32,8 @@ func (b *builder) reset() { b.buf, b.entries = b.buf[:0], b.entries[:0] }
 
 // add appends an element or a field.
 func (b *builder) add(v types.Value) error {
-	if b.buf = types.AppendValue(b.buf, v); len(b.buf) > types.MaxValueBytes {
+	b.buf = types.AppendValue(b.buf, v)
+	if len(b.buf) > types.MaxValueBytes {
 		return errTooLarge
 	}
 	return nil
@@ -105,7 +106,8 @@ func entryType(t *types.Type) *types.Type {
 
 // cutItem returns the first element of an ARRAY, or the first entry of a MAP as a value of entryType.
 func cutItem(kind types.Kind, items []byte) (item types.Value, rest []byte) {
-	if item, rest = types.ReadValue(items); kind == types.Map {
+	item, rest = types.ReadValue(items)
+	if kind == types.Map {
 		_, rest = types.ReadValue(rest)
 		item = types.Value{Bytes: items[:len(items)-len(rest)]}
 	}

@@ -63,7 +63,8 @@ func readSmallMessage(data []byte) (m smallMessage, err error) {
 		if size < 0 {
 			return m, errProtobuf
 		}
-		if data = data[size:]; int(number) < len(m) {
+		data = data[size:]
+		if int(number) < len(m) {
 			m[number] = v
 		}
 	}
@@ -235,10 +236,12 @@ func (f *protoField) add(wire protowire.Type, v wireValue, a *reading) error {
 		}
 		return f.items.addItem(f.typ.Kind, item)
 	case wire == f.wire:
-		if f.count++; f.isMessage && f.count == 2 {
+		f.count++
+		if f.isMessage && f.count == 2 {
 			f.items.buf = append(f.items.buf[:0], f.last.bytes...)
 		}
-		if f.last = v; f.isMessage && f.count > 1 {
+		f.last = v
+		if f.isMessage && f.count > 1 {
 			f.items.buf = append(f.items.buf, v.bytes...)
 		}
 		return nil
@@ -315,7 +318,8 @@ func protoScalarReader(d protoreflect.FieldDescriptor, t *types.Type) protoReade
 				a.lose(errUnsigned)
 			}
 		case protoreflect.Int32Kind: // without a registry, the writer's field may be wider
-			if v.Int = int64(int32(w.number)); v.Int != int64(w.number) {
+			v.Int = int64(int32(w.number))
+			if v.Int != int64(w.number) {
 				a.lose(errNarrowed)
 			}
 		case protoreflect.Sfixed32Kind, protoreflect.EnumKind:
@@ -360,14 +364,16 @@ func wellKnownReader(d protoreflect.FieldDescriptor, t *types.Type) protoReader 
 			return readDecimal(m[1].bytes, int(field(3)), t, rounding, a)
 		case from.Kind == types.Timestamp:
 			seconds := int64(m[1].number)
-			if v.Int = seconds*1000 + field(2)/1e6; seconds >= math.MaxInt64/1000 || seconds <= math.MinInt64/1000 {
+			v.Int = seconds*1000 + field(2)/1e6
+			if seconds >= math.MaxInt64/1000 || seconds <= math.MinInt64/1000 {
 				a.lose(errCalendar)
 			}
 		case from.Kind == types.Time:
 			v.Int = ((field(1)*60+field(2))*60+field(3))*1000 + field(4)/1e6
 		default:
 			date := time.Date(int(field(1)), time.Month(field(2)), int(field(3)), 0, 0, 0, 0, time.UTC)
-			if v.Int = date.UnixMilli() / msPerDay; int64(date.Month()) != field(2) || int64(date.Day()) != field(3) {
+			v.Int = date.UnixMilli() / msPerDay
+			if int64(date.Month()) != field(2) || int64(date.Day()) != field(3) {
 				a.lose(errCalendar)
 			}
 		}

@@ -148,7 +148,8 @@ func (p *protoPrinter) message(name string, fields []types.Field) string {
 		switch t.Kind {
 		case types.Struct:
 			p.messages++
-			if typeName = fmt.Sprint("ConnectDefault", p.messages); f.Type.Kind == types.Map {
+			typeName = fmt.Sprint("ConnectDefault", p.messages)
+			if f.Type.Kind == types.Map {
 				typeName += "Entry"
 			}
 			nested.WriteString(p.message(typeName, t.Fields))

@@ -63,7 +63,8 @@ func integerVector(op byte, result *types.Type) vectorFunc {
 		xs, ys := args[0], args[1]
 		for _, row := range rows {
 			null := xs.Null[row] || ys.Null[row]
-			if out.Null[row] = null; null {
+			out.Null[row] = null
+			if null {
 				continue
 			}
 			x, y, exact := xs.Ints[row], ys.Ints[row], true
@@ -90,7 +91,8 @@ func integerVector(op byte, result *types.Type) vectorFunc {
 func multiplyVectors(xs, ys *types.Vector, rows []int, out *types.Vector, narrow bool) (done bool) {
 	for _, row := range rows {
 		null := xs.Null[row] || ys.Null[row]
-		if out.Null[row] = null; null {
+		out.Null[row] = null
+		if null {
 			continue
 		}
 		n, exact := multiply(xs.Ints[row], ys.Ints[row])

@@ -21,8 +21,10 @@ func defineArrays(r *registry) {
 			}
 			return concat(c, a)
 		}).takingNull()
-	r.define("ARRAY_CONTAINS", "Whether an element equals the value.").bound("array ARRAY<T>; value T -> BOOLEAN", bindArrayContains).takingNull()
-	r.define("ARRAY_REMOVE", "The array without the elements that equal the value.").bound("array ARRAY<T>; value T -> ARRAY<T>", bindArrayRemove).takingNull()
+	r.define("ARRAY_CONTAINS", "Whether an element equals the value.").
+		bound("array ARRAY<T>; value T -> BOOLEAN", bindArrayContains).takingNull()
+	r.define("ARRAY_REMOVE", "The array without the elements that equal the value.").
+		bound("array ARRAY<T>; value T -> ARRAY<T>", bindArrayRemove).takingNull()
 	r.define("ARRAY_JOIN", "The elements as one text, with a delimiter between them, by default a comma.").
 		bound("array ARRAY<T> | delimiter STRING -> STRING", bindArrayJoin).takingNull()
 	r.define("ARRAY_MAX", "The highest element that is not NULL.").bound("array ARRAY<T> -> T", bindArrayExtreme(1))

@@ -133,7 +133,8 @@ func (p *parser) aggregate(name string, columns []Arg) Arg {
 	for row := range columns[0].Const.Len() {
 		values := make([]types.Value, len(args))
 		for i, column := range columns {
-			if values[i] = *column.Const; args[i].Const == nil {
+			values[i] = *column.Const
+			if args[i].Const == nil {
 				values[i] = column.Const.Element(row)
 			}
 		}
@@ -164,7 +165,8 @@ func TestCalls(t *testing.T) {
 		}
 		result, err := evaluate(call, called)
 		got := string(appendJSON(nil, result.Type, *result.Const))
-		if part, fails := strings.CutPrefix(want, "! "); fails != (err != nil) || fails && !strings.Contains(err.Error(), part) || !fails && got != want {
+		part, fails := strings.CutPrefix(want, "! ")
+		if fails != (err != nil) || fails && !strings.Contains(err.Error(), part) || !fails && got != want {
 			t.Errorf("%s\n got %.200s, error %v\nwant %s", call, got, err, want)
 		}
 	}

@@ -137,7 +137,8 @@ func fromText(to *types.Type) conversion {
 	case types.Boolean: // any start of "true" or "yes" is true
 		return func(_ *Context, v types.Value) (types.Value, error) {
 			word := strings.ToLower(string(trim(v.Bytes)))
-			return boolean(word != "" && (strings.HasPrefix("true", word) || strings.HasPrefix("yes", word))) //nolint:gocritic // the word is the prefix
+			//nolint:gocritic // the word is the prefix
+			return boolean(word != "" && (strings.HasPrefix("true", word) || strings.HasPrefix("yes", word)))
 		}
 	case types.Int, types.BigInt:
 		return func(_ *Context, v types.Value) (types.Value, error) {
@@ -183,7 +184,8 @@ func appendConverted(c *Context, dst []byte, convert conversion, v types.Value) 
 func structConversion(from, to *types.Type) (_ conversion, err error) {
 	sources, conversions := make([]int, len(to.Fields)), make([]conversion, len(to.Fields))
 	for i, f := range to.Fields {
-		if sources[i] = from.FieldIndex(f.Name); sources[i] >= 0 {
+		sources[i] = from.FieldIndex(f.Name)
+		if sources[i] >= 0 {
 			if conversions[i], err = newConversion(from.Fields[sources[i]].Type, f.Type); err != nil {
 				return nil, err
 			}

@@ -13,7 +13,8 @@ func defineCollectors(r *registry) {
 		aggregate("value T -> ARRAY<T>", bindCollect(false))
 	r.define("COLLECT_SET", "The first 1000 distinct values. The property `ksql.functions.collect_set.limit` changes that number.").
 		aggregate("value T -> ARRAY<T>", bindCollect(true))
-	r.define("HISTOGRAM", "How often each of the first 1000 distinct texts occurs.").aggregate("value STRING -> MAP<STRING, BIGINT>", bindHistogram)
+	r.define("HISTOGRAM", "How often each of the first 1000 distinct texts occurs.").aggregate("value STRING -> MAP<STRING, BIGINT>",
+		bindHistogram)
 	r.define("ATTR", "The value that all rows have, or NULL if they differ.").aggregate("value T -> T", bindAttr)
 	r.define("COUNT_DISTINCT", "The number of distinct values that are not NULL: exact up to 512, then estimated with a typical error of 0.8%.").
 		aggregate("value T -> BIGINT", bindCountDistinct)
@@ -94,8 +95,11 @@ func bindCollect(distinct bool) func(*binding) (accumulator, error) {
 			}
 			if !distinct {
 				entry = types.AppendValue(entry[:0], a[0])
-			} else if entry = Canonical(entry[:0], t, a[0]); findLast(state, entry, 0) >= 0 {
-				return state, nil
+			} else {
+				entry = Canonical(entry[:0], t, a[0])
+				if findLast(state, entry, 0) >= 0 {
+					return state, nil
+				}
 			}
 			return listAppend(state, entry)
 		}

@@ -111,7 +111,8 @@ func encodeBytes(c *Context, b []byte, encoding, hexDigits string) (types.Value,
 func recode(c *Context, a []types.Value) (types.Value, error) {
 	text, from := a[0].Bytes, encodingNamed(a[1])
 	if n := len(text); from == "hex" && n >= 2 && string(text[:2]) == "0x" {
-		if text = text[2:]; n%2 == 1 {
+		text = text[2:]
+		if n%2 == 1 {
 			text = append([]byte{'0'}, text...)
 		}
 	} else if from == "hex" && n >= 3 && text[0]|0x20 == 'x' && text[1] == '\'' && text[n-1] == '\'' {

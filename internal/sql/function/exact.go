@@ -58,7 +58,8 @@ func (z *exactNumber) add(x *exactNumber, sign int64) {
 		z.mantissa.Sub(&z.mantissa, &x.mantissa)
 	}
 	zeros := z.mantissa.TrailingZeroBits()
-	if z.exponent += int(zeros); z.mantissa.Rsh(&z.mantissa, zeros).Sign() == 0 {
+	z.exponent += int(zeros)
+	if z.mantissa.Rsh(&z.mantissa, zeros).Sign() == 0 {
 		z.exponent = 0
 	}
 }
@@ -135,7 +136,8 @@ func (m *moments) append(dst []byte) []byte {
 // count adds a row if sign is 1, and retracts it if sign is -1. An aggregate of one argument passes it twice.
 func (m *moments) count(x, y float64, sign int64) {
 	class := max(classOf(x), classOf(y))
-	if m.counts[class] += sign; class != finiteRows {
+	m.counts[class] += sign
+	if class != finiteRows {
 		return
 	}
 	factors := [...][2]float64{sumOfX: {x, 1}, sumOfXX: {x, x}, sumOfY: {y, 1}, sumOfYY: {y, y}, sumOfXY: {x, y}}
@@ -223,7 +225,8 @@ func (e exactState) accumulator() accumulator {
 			if hasNull(a) {
 				return state, nil
 			}
-			if m.load(state); e.arrays {
+			m.load(state)
+			if e.arrays {
 				for v := range a[0].Elements() {
 					m.count(v.Double(), v.Double(), sign) // a NULL holds 0
 				}

@@ -36,7 +36,8 @@ func cube(c *Context, a []types.Value) (types.Value, error) {
 		bit := present
 		for e := range a[0].Elements() {
 			if !e.Null {
-				if bit--; kept>>bit&1 == 0 {
+				bit--
+				if kept>>bit&1 == 0 {
 					e = types.NullValue
 				}
 			}

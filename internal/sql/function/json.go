@@ -198,7 +198,8 @@ func bindJSONConcat(*binding) (rowFunc, error) {
 	return func(c *Context, a []types.Value) (types.Value, error) {
 		objects := true
 		for i := range a {
-			if a[i].Bytes = parseJSON(a[i].Bytes); a[i].Bytes == nil {
+			a[i].Bytes = parseJSON(a[i].Bytes)
+			if a[i].Bytes == nil {
 				return fail(errNotJSON)
 			}
 			objects = objects && a[i].Bytes[0] == '{'
@@ -215,7 +216,8 @@ func bindJSONConcat(*binding) (rowFunc, error) {
 			if len(j) > 0 && len(out) > 1 {
 				out = append(out, ',')
 			}
-			if out = j.appendCompact(out); len(out) > types.MaxValueBytes {
+			out = j.appendCompact(out)
+			if len(out) > types.MaxValueBytes {
 				return fail(ErrTooLarge)
 			}
 		}
@@ -238,7 +240,8 @@ func mergeObjects(c *Context, merged *mapBuilder, objects []types.Value) (types.
 		if i > 0 {
 			out = append(out, ',')
 		}
-		if out = jsonText(e[1].Bytes).appendCompact(append(appendQuoted(out, e[0].Bytes), ':')); len(out) > types.MaxValueBytes {
+		out = jsonText(e[1].Bytes).appendCompact(append(appendQuoted(out, e[0].Bytes), ':'))
+		if len(out) > types.MaxValueBytes {
 			return fail(ErrTooLarge)
 		}
 	}
@@ -267,7 +270,8 @@ func appendJSON(dst []byte, t *types.Type, v types.Value) []byte {
 			dst = append(dst, ',')
 		}
 		elem := t.Elem
-		if v, rest = types.ReadValue(rest); t.Kind == types.Map {
+		v, rest = types.ReadValue(rest)
+		if t.Kind == types.Map {
 			if t.Key.Kind != types.String || v.Null {
 				v.Bytes = appendText(nil, t.Key, v)
 			}

@@ -36,7 +36,8 @@ func cutJSON(text []byte) (value jsonText, rest []byte) {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth--; depth < 0 {
+			depth--
+			if depth < 0 {
 				return text[:i], text[i:]
 			}
 		case ',', ' ', '\t', '\r', '\n':
@@ -83,7 +84,8 @@ func (j jsonText) members() iter.Seq2[[]byte, jsonText] {
 	return func(yield func([]byte, jsonText) bool) {
 		for name, rest := cutJSON(j[1:]); len(name) > 0; name, rest = cutJSON(rest) {
 			var value jsonText
-			if value, rest = cutJSON(rest); !yield(name.unquote(), value) {
+			value, rest = cutJSON(rest)
+			if !yield(name.unquote(), value) {
 				return
 			}
 		}
@@ -110,7 +112,8 @@ func (j jsonText) unquote() []byte {
 			out = append(out, "\"\\/\b\f\n\r\t"[bytes.IndexByte([]byte(`"\/bfnrt`), text[i])])
 		default:
 			r := hex(i + 2)
-			if i += 5; bytes.HasPrefix(text[i+1:], []byte(`\u`)) && utf16.DecodeRune(r, hex(i+3)) != utf8.RuneError {
+			i += 5
+			if bytes.HasPrefix(text[i+1:], []byte(`\u`)) && utf16.DecodeRune(r, hex(i+3)) != utf8.RuneError {
 				r, i = utf16.DecodeRune(r, hex(i+3)), i+6
 			}
 			out = utf8.AppendRune(out, r)

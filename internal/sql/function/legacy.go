@@ -74,7 +74,8 @@ func narrowsToInteger(from, to *types.Type) bool {
 	if from == nil || to == nil {
 		return false
 	}
-	return isInteger(to) && from.Numeric() && from.Kind > to.Kind || narrowsToInteger(from.Key, to.Key) || narrowsToInteger(from.Elem, to.Elem) ||
+	return isInteger(to) && from.Numeric() && from.Kind > to.Kind ||
+		narrowsToInteger(from.Key, to.Key) || narrowsToInteger(from.Elem, to.Elem) ||
 		slices.ContainsFunc(to.Fields, func(f types.Field) bool {
 			i := from.FieldIndex(f.Name)
 			return i >= 0 && narrowsToInteger(from.Fields[i].Type, f.Type)
@@ -83,7 +84,8 @@ func narrowsToInteger(from, to *types.Type) bool {
 
 // AggregateDefect is ScalarDefect for an aggregate. overTable is set for those of ResolveOverTable.
 func AggregateDefect(name string, args []Arg, overTable bool) Defect {
-	switch name = WrittenName(name); name {
+	name = WrittenName(name)
+	switch name {
 	case "SUM", "SUM_LIST", "AVG":
 		if t := summand(args[0].Type); isInteger(t) {
 			return wrappingIntegers

@@ -25,7 +25,8 @@ func compareWithFile(t *testing.T, path, got string) {
 
 // The page is written by hand down to the marker, and generated from the table below it.
 func TestManual(t *testing.T) {
-	const path, marker = "../../../docs/reference/sql-functions.md", "<!-- The rest is generated: go test ./internal/sql/function -rewrite -->\n"
+	const path, marker = "../../../docs/reference/sql-functions.md",
+		"<!-- The rest is generated: go test ./internal/sql/function -rewrite -->\n"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -55,7 +55,8 @@ func mask(c *Context, text types.Value, from, to int, given []types.Value) (type
 	masks := [...]rune{'X', 'x', 'n', '-'}
 	for i, v := range given {
 		r, size := utf8.DecodeRune(v.Bytes)
-		if masks[i] = r; v.Null {
+		masks[i] = r
+		if v.Null {
 			masks[i] = -1
 		} else if size == 0 || size < len(v.Bytes) {
 			return fail(errMaskCharacter)
@@ -75,7 +76,8 @@ func mask(c *Context, text types.Value, from, to int, given []types.Value) (type
 		if replacement >= 0 {
 			r = replacement
 		}
-		if out = utf8.AppendRune(out, r); len(out) > types.MaxValueBytes {
+		out = utf8.AppendRune(out, r)
+		if len(out) > types.MaxValueBytes {
 			return fail(ErrTooLarge)
 		}
 	}

@@ -46,7 +46,8 @@ func compileTimePattern(text string) (*timePattern, error) {
 		item, size := patternItem{literal: text[i : i+1]}, 1
 		switch c := text[i]; {
 		case c == '\'':
-			if item.literal, size = cutQuoted(text[i:]); size == 0 {
+			item.literal, size = cutQuoted(text[i:])
+			if size == 0 {
 				return nil, errors.New("a quote in the time pattern is not closed")
 			}
 		case c == '[':
@@ -55,7 +56,8 @@ func compileTimePattern(text string) (*timePattern, error) {
 			item.letter, depth = c, depth-1
 		case isLetter(c) || strings.IndexByte("]{}#", c) >= 0:
 			size = len(text[i:]) - len(strings.TrimLeft(text[i:], item.literal))
-			if item = (patternItem{letter: c, count: size}); size > longestRun(c) {
+			item = patternItem{letter: c, count: size}
+			if size > longestRun(c) {
 				return nil, fmt.Errorf("character %d of the time pattern starts no known field; put literal text in single quotes", i+1)
 			}
 			p.hasDate = p.hasDate || depth == 0 && strings.IndexByte(dateLetters, c) >= 0
@@ -92,7 +94,8 @@ func cutQuoted(text string) (literal string, size int) {
 }
 
 func (it patternItem) numeric() bool {
-	return it.count > 0 && (strings.IndexByte("uyYDdwWFhKkHmsSAnN", it.letter) >= 0 || it.count <= 2 && strings.IndexByte("MLQqec", it.letter) >= 0)
+	return it.count > 0 &&
+		(strings.IndexByte("uyYDdwWFhKkHmsSAnN", it.letter) >= 0 || it.count <= 2 && strings.IndexByte("MLQqec", it.letter) >= 0)
 }
 
 // name returns the text of a field's value, or "" beyond the highest value. Values count from 0
@@ -227,7 +230,8 @@ func (it patternItem) formatZone(dst []byte, t time.Time) []byte {
 	case letter == 'z' && abbreviation != "" && isLetter(abbreviation[0]):
 		return append(dst, abbreviation...)
 	case letter == 'z' || letter == 'O' || letter == 'Z' && it.count == 4:
-		if dst = append(dst, "GMT"...); offset == 0 {
+		dst = append(dst, "GMT"...)
+		if offset == 0 {
 			return dst
 		} else if letter != 'O' || it.count == 4 {
 			return appendOffset(dst, offset, 5)

@@ -48,7 +48,8 @@ func (f *parsedTime) parse(items []patternItem, text []byte, zones *cache[*time.
 		case it.letter == '[':
 			inner := *f
 			after, n, matched := inner.parse(items[used+1:], text, zones)
-			if used += n + 1; ok && matched {
+			used += n + 1
+			if ok && matched {
 				*f, text = inner, after
 			}
 		case !ok:
@@ -124,7 +125,8 @@ func mainLetter(letter byte) byte {
 func (f *parsedTime) parseName(it patternItem, text []byte) (rest []byte, ok bool) {
 	for value := range int64(13) {
 		if name := it.name(value); name != "" {
-			if rest, ok = cutFold(text, name); ok {
+			rest, ok = cutFold(text, name)
+			if ok {
 				f.set(mainLetter(it.letter), value)
 				return rest, true
 			}

@@ -58,7 +58,8 @@ func compileRegexp(pattern string) (*javaRegexp, error) {
 	tree, err := syntax.Parse(translated, syntax.Perl)
 	if err == nil {
 		const groupsPerInstruction = 16 // each instruction may copy the offsets of all groups
-		if re.size = programSize(tree); re.size > maxRegexpSize {
+		re.size = programSize(tree)
+		if re.size > maxRegexpSize {
 			return nil, errors.New("the regular expression is too large; use smaller counts in {n,m}")
 		}
 		re.size *= 1 + tree.MaxCap()/groupsPerInstruction
@@ -134,7 +135,8 @@ func translateEscape(text string, inClass bool) (_ string, size int) {
 			if !strings.Contains(" Lower Upper ASCII Alpha Digit Alnum Punct Graph Print Blank Cntrl XDigit Space ", " "+name+" ") {
 				return text[:3] + strings.TrimPrefix(name, "Is") + "}", len(name) + 4
 			}
-			if size = len(name) + 4; text[1] == 'P' {
+			size = len(name) + 4
+			if text[1] == 'P' {
 				name = "^" + name
 			}
 			return characterClass("[:"+strings.ToLower(name)+":]", inClass), size
@@ -184,7 +186,8 @@ func (re *javaRegexp) each(c *Context, text []byte, visit func(match []int) bool
 			from -= size
 		}
 		read := len(text) - from
-		if reader.text = text[from:]; read <= shortText && n < directSearches {
+		reader.text = text[from:]
+		if read <= shortText && n < directSearches {
 			match = re.next.FindSubmatchIndex(reader.text)
 		} else {
 			match = re.next.FindReaderSubmatchIndex(&reader)
@@ -285,7 +288,8 @@ func regexpReplace(c *Context, re *javaRegexp, a []types.Value) (types.Value, er
 func (re *javaRegexp) expand(dst, template, text []byte, match []int) (_ []byte, valid bool) {
 	for len(template) > 0 && len(dst) <= types.MaxValueBytes {
 		c, n := template[0], -1
-		switch template = template[1:]; {
+		template = template[1:]
+		switch {
 		case c != '$' && c != '\\':
 			dst = append(dst, c)
 			continue

@@ -255,17 +255,20 @@ func CommonType(a, b *types.Type) *types.Type {
 	}
 	common := &types.Type{Kind: a.Kind}
 	if a.Key != nil {
-		if common.Key = CommonType(a.Key, b.Key); common.Key == nil {
+		common.Key = CommonType(a.Key, b.Key)
+		if common.Key == nil {
 			return nil
 		}
 	}
 	if a.Elem != nil {
-		if common.Elem = CommonType(a.Elem, b.Elem); common.Elem == nil {
+		common.Elem = CommonType(a.Elem, b.Elem)
+		if common.Elem == nil {
 			return nil
 		}
 	}
 	for i, f := range a.Fields {
-		if f.Type = CommonType(f.Type, b.Fields[i].Type); f.Type == nil || f.Name != b.Fields[i].Name {
+		f.Type = CommonType(f.Type, b.Fields[i].Type)
+		if f.Type == nil || f.Name != b.Fields[i].Name {
 			return nil
 		}
 		common.Fields = append(common.Fields, f)

@@ -138,7 +138,8 @@ func (m rounding) bindDecimal(b *binding) (rowFunc, error) {
 		}
 		z, unit, rest := bigAt(t, a[0], t.Scale), types.Pow10(t.Scale-places), new(big.Int)
 		sign := z.Sign()
-		if z.QuoRem(z, unit, rest); rest.Sign() != 0 && m.roundsAway(sign < 0, rest.Lsh(rest, 1).CmpAbs(unit)) {
+		z.QuoRem(z, unit, rest)
+		if rest.Sign() != 0 && m.roundsAway(sign < 0, rest.Lsh(rest, 1).CmpAbs(unit)) {
 			z.Add(z, big.NewInt(int64(sign)))
 		}
 		return types.DecimalValue(c.Arena, result, z, places, types.Exact)

@@ -21,7 +21,8 @@ func defineSelectors(r *registry) {
 	r.define("TOPKDISTINCT", "The k highest distinct values, highest first.").aggregate("value T; k INT -> ARRAY<T>", bindTop(true))
 	for _, which := range []string{"earliest", "latest"} {
 		bind := bindByOffset(which == "latest")
-		r.define(strings.ToUpper(which)+"_BY_OFFSET", "The "+which+" value, or n values, in the order of arrival. NULLs are skipped unless ignore_nulls is false.").
+		r.define(strings.ToUpper(which)+"_BY_OFFSET",
+			"The "+which+" value, or n values, in the order of arrival. NULLs are skipped unless ignore_nulls is false.").
 			aggregate("value T | ignore_nulls BOOLEAN -> T", bind).aggregate("value T; n INT | ignore_nulls BOOLEAN -> ARRAY<T>", bind)
 	}
 }
@@ -110,7 +111,8 @@ func (k *ranking) insert(state, entries []byte) ([]byte, error) {
 	for ; count > k.length; count-- {
 		_, _, kept = cutEntry(kept, k.extra)
 	}
-	if merged = slices.Delete(merged, listHeader, len(merged)-len(kept)); len(merged) > types.MaxValueBytes {
+	merged = slices.Delete(merged, listHeader, len(merged)-len(kept))
+	if len(merged) > types.MaxValueBytes {
 		return state, ErrTooLarge
 	}
 	words(merged).setInt(0, count)

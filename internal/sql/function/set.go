@@ -60,7 +60,8 @@ func (s *valueSet) add(v types.Value) (number int, added bool) {
 		return int(*slot - 1), false
 	}
 	*slot = int32(len(s.ends))
-	if s.ends = append(s.ends, int32(len(s.keys))); 2*len(s.ends) > len(s.slots) {
+	s.ends = append(s.ends, int32(len(s.keys)))
+	if 2*len(s.ends) > len(s.slots) {
 		s.resize(2 * len(s.slots))
 	}
 	return len(s.ends) - 2, true

@@ -49,7 +49,8 @@ type Param struct {
 func (s *Signature) Format(name string) string {
 	params := make([]string, len(s.Params))
 	for i, p := range s.Params {
-		if params[i] = p.Name + " " + p.Type; p.Variadic {
+		params[i] = p.Name + " " + p.Type
+		if p.Variadic {
 			params[i] += "..."
 		}
 	}

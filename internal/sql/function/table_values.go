@@ -52,7 +52,8 @@ func (s *TableValues) count(state []byte, sign int64) []byte {
 	at, order := 1, 1
 	for at < len(state) {
 		_, entry, _ := cutEntry(state[at:], 8)
-		if order = s.Compare(s.entry, entry); order <= 0 {
+		order = s.Compare(s.entry, entry)
+		if order <= 0 {
 			break
 		}
 		at += len(entry)
@@ -60,7 +61,8 @@ func (s *TableValues) count(state []byte, sign int64) []byte {
 	switch end := at + len(s.entry); {
 	case order == 0:
 		rows := words(state[end:])
-		if rows.addInt(0, sign); rows.int(0) == 0 {
+		rows.addInt(0, sign)
+		if rows.int(0) == 0 {
 			state = slices.Delete(state, at, end+8)
 		}
 	case order > 0 && state[0] == 1:
@@ -122,7 +124,8 @@ func (s *TableValues) accumulator(
 ) accumulator {
 	update := func(sign int64) func(*Context, []byte, []types.Value) ([]byte, error) {
 		return func(_ *Context, state []byte, a []types.Value) ([]byte, error) {
-			if s.entry = encode(s.entry[:0], a); len(s.entry) == 0 {
+			s.entry = encode(s.entry[:0], a)
+			if len(s.entry) == 0 {
 				return state, nil
 			}
 			return s.count(state, sign), nil

@@ -99,7 +99,8 @@ func (m measure) substring(_ *Context, a []types.Value) (types.Value, error) {
 	if a[1].Int < 0 {
 		skip = m.length(b) + a[1].Int
 	}
-	if b = b[m.offset(b, skip):]; len(a) == 3 {
+	b = b[m.offset(b, skip):]
+	if len(a) == 3 {
 		b = b[:m.offset(b, a[2].Int)]
 	}
 	return borrow(b)
@@ -124,7 +125,8 @@ func (m measure) pad(atStart bool) rowFunc {
 		for range missing / unit {
 			out = append(out, padding...)
 		}
-		if out = append(out, padding[:m.offset(padding, missing%unit)]...); atStart {
+		out = append(out, padding[:m.offset(padding, missing%unit)]...)
+		if atStart {
 			out = append(out, b...)
 		}
 		return c.keep(out)
@@ -162,7 +164,8 @@ func changeCase(initial, other func(rune) rune) rowFunc {
 	return func(c *Context, a []types.Value) (types.Value, error) {
 		out, change := c.Arena.Begin(), initial
 		for _, r := range string(a[0].Bytes) {
-			if out, change = utf8.AppendRune(out, change(r)), other; unicode.IsSpace(r) {
+			out, change = utf8.AppendRune(out, change(r)), other
+			if unicode.IsSpace(r) {
 				change = initial
 			}
 		}
@@ -238,7 +241,8 @@ func instr(_ *Context, a []types.Value) (types.Value, error) {
 		to = textUnits.offset(text, textUnits.length(text)+start+1)
 	}
 	for budget := searchBudget(text); occurrence > 0; occurrence-- { // occurrences may overlap
-		if budget -= len(part); budget < 0 {
+		budget -= len(part)
+		if budget < 0 {
 			return fail(errSlowSearch)
 		}
 		switch {
@@ -248,7 +252,8 @@ func instr(_ *Context, a []types.Value) (types.Value, error) {
 			at = bytes.LastIndex(text[:to], part)
 			to = at + len(part) - 1
 		default:
-			if at = bytes.Index(text[from:], part); at >= 0 {
+			at = bytes.Index(text[from:], part)
+			if at >= 0 {
 				at += from
 			}
 			from = at + 1

@@ -50,7 +50,8 @@ func defineTimes(r *registry) {
 	r.define("FROM_UNIXTIME", "The timestamp that is a number of milliseconds after the start of 1970.").row("ms BIGINT -> TIMESTAMP", first)
 	r.define("UNIX_DATE", "The days from 1970-01-01 to a date, or to today.").row("date DATE -> INT", first).
 		bound("-> INT", volatile(func(c *Context, _ []types.Value) (types.Value, error) { return integer(dayOf(c.Now)) }))
-	r.define("UNIX_TIMESTAMP", "The milliseconds from the start of 1970 to a timestamp, or to now.").row("timestamp TIMESTAMP -> BIGINT", first).
+	r.define("UNIX_TIMESTAMP", "The milliseconds from the start of 1970 to a timestamp, or to now.").
+		row("timestamp TIMESTAMP -> BIGINT", first).
 		bound("-> BIGINT", volatile(func(c *Context, _ []types.Value) (types.Value, error) { return integer(c.Now) }))
 	r.define("CONVERT_TZ", "Reads a timestamp as the clock time in one zone, and returns the clock time in another.").
 		bound("timestamp TIMESTAMP; from STRING; to STRING -> TIMESTAMP", bindConvertZone)
@@ -83,8 +84,12 @@ func defineTimeFormats(r *registry) {
 		if kind == types.Timestamp {
 			zone, inZone = " | zone STRING", ", in a zone that is UTC by default."
 		}
-		r.define(formatter, "Writes "+noun+" with a pattern"+inZone).bound("value "+t+"; pattern STRING"+zone+" -> STRING", withTimePattern(kind, formatTime))
-		r.define(parser, "Reads "+noun+" with a pattern"+inZone).bound("text STRING; pattern STRING"+zone+" -> "+t, withTimePattern(kind, parseTime))
+		r.define(formatter, "Writes "+noun+" with a pattern"+inZone).bound(
+			"value "+t+"; pattern STRING"+zone+" -> STRING",
+			withTimePattern(kind, formatTime),
+		)
+		r.define(parser, "Reads "+noun+" with a pattern"+inZone).bound("text STRING; pattern STRING"+zone+" -> "+t,
+			withTimePattern(kind, parseTime))
 	}
 	define("FORMAT_DATE", "PARSE_DATE", "a date", "DATE", types.Date)
 	define("FORMAT_TIME", "PARSE_TIME", "a time", "TIME", types.Time)
@@ -110,7 +115,8 @@ func withTimePattern(kind types.Kind, f func(*Context, timeFormat, types.Value) 
 		zones, err := cacheFor(b, 2, loadZone)
 		return func(c *Context, a []types.Value) (_ types.Value, err error) {
 			format := timeFormat{kind: kind, zone: time.UTC, zones: zones}
-			if format.pattern, err = patterns.get(a[1].Bytes); err == nil && len(a) == 3 {
+			format.pattern, err = patterns.get(a[1].Bytes)
+			if err == nil && len(a) == 3 {
 				format.zone, err = zones.get(a[2].Bytes)
 			}
 			switch p := format.pattern; {

@@ -28,7 +28,8 @@ func defineWideSums(r *registry) {
 func WideName(name string, args []Arg) (_ string, ok bool) {
 	if len(args) == 1 {
 		t := args[0].Type
-		ok = name == "SUM" && (t.Kind == types.Int || t.Kind == types.Decimal) || name == "SUM_LIST" && t.Kind == types.Array && t.Elem.Kind == types.Int
+		ok = name == "SUM" && (t.Kind == types.Int || t.Kind == types.Decimal) ||
+			name == "SUM_LIST" && t.Kind == types.Array && t.Elem.Kind == types.Int
 	}
 	return widePrefix + name, ok
 }
@@ -78,7 +79,8 @@ func (s integerSum) carry(c *Context, w words, n int64) words {
 	}
 	at := int(s + 1)
 	w = zeroFilled(w, 8*(at+1))
-	if w.addInt(at, n); w.int(at) == 0 {
+	w.addInt(at, n)
+	if w.int(at) == 0 {
 		return w[:8*at]
 	}
 	return w

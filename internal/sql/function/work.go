@@ -17,7 +17,8 @@ func (c *Context) spend(steps int) error {
 	if c.Steps == nil {
 		return nil
 	}
-	if *c.Steps -= steps; *c.Steps < 0 {
+	*c.Steps -= steps
+	if *c.Steps < 0 {
 		return errTooMuchWork
 	}
 	return nil
@@ -49,7 +50,8 @@ func (s *search) room() int { return maxSearchWork/s.size - s.bytes }
 
 // pay counts the bytes of one search, and fails if the call or the row may not do that much work.
 func (s *search) pay(bytes int) error {
-	if bytes++; bytes > s.room() {
+	bytes++
+	if bytes > s.room() {
 		return errLargeSearch
 	}
 	s.bytes += bytes

@@ -57,7 +57,8 @@ func cutOffset(text []byte) (seconds int, rest []byte, ok bool) {
 		}
 		seconds, rest = seconds+int(n)*unit, after
 	}
-	if ok = seconds <= 18*3600; text[0] == '-' {
+	ok = seconds <= 18*3600
+	if text[0] == '-' {
 		seconds = -seconds
 	}
 	return seconds, rest, ok

@@ -37,7 +37,8 @@ func summary(rows []event) string {
 	var total, once int64
 	seen := map[int64]bool{}
 	for _, r := range rows {
-		if total += r.value; !seen[r.value] {
+		total += r.value
+		if !seen[r.value] {
 			once, seen[r.value] = once+r.value, true
 		}
 	}
@@ -85,7 +86,8 @@ func runQuery(t *testing.T, tuning local.Tuning, partitions int, query string, w
 		CREATE TABLE latest (id STRING PRIMARY KEY, g STRING, v BIGINT) WITH (KAFKA_TOPIC = 'in', VALUE_FORMAT = 'DELIMITED');
 		CREATE TABLE result WITH (KEY_FORMAT = 'DELIMITED') AS %s;`, listLimit, partitions, query))
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatalf("%+v: %v", tuning, err)
 		}
 	}
@@ -95,7 +97,8 @@ func runQuery(t *testing.T, tuning local.Tuning, partitions int, query string, w
 		if e.group != "" {
 			r.Value = fmt.Appendf(nil, "%s,%d", e.group, e.value)
 		}
-		if check(s.Produce("in", int(e.id[len(e.id)-1])%partitions, r)); i%70 == 0 {
+		check(s.Produce("in", int(e.id[len(e.id)-1])%partitions, r))
+		if i%70 == 0 {
 			check(s.Flush())
 		}
 	}
@@ -141,7 +144,8 @@ func expectTable(t *testing.T, tuning local.Tuning, got, want []change) {
 	fold := func(changes []change) map[string]string {
 		table := map[string]string{}
 		for _, c := range changes {
-			if table[c.key] = c.value; c.value == "" {
+			table[c.key] = c.value
+			if c.value == "" {
 				delete(table, c.key)
 			}
 		}
@@ -216,7 +220,8 @@ func (m windowModel) run(events []event) (changes []change, late int64) {
 			if m.closed(w.end, streamTime) {
 				continue
 			}
-			if w.rows = append(w.rows, e); !counted {
+			w.rows = append(w.rows, e)
+			if !counted {
 				late, counted = late-1, true
 			}
 			all = append(slices.DeleteFunc(all, func(old *modelWindow) bool { return slices.Contains(replaced, old) }), w)
@@ -274,14 +279,16 @@ func TestWindowsMatchAModel(t *testing.T) {
 					events := randomEvents(rng, 300, 2*(m.size+m.grace))
 					want, late := m.run(events)
 					got, counters := runQuery(t, tuning, 1, query, windowBytes, events)
-					if expectChanges(t, tuning, got, want); counters[exec.Late] != late || late == 0 {
+					expectChanges(t, tuning, got, want)
+					if counters[exec.Late] != late || late == 0 {
 						t.Errorf("%+v: %d rows were late, want %d", tuning, counters[exec.Late], late)
 					}
 
 					// If no row is late in its own partition, the order of the partitions does not matter.
 					events = randomEvents(rng, 300, m.grace-500)
 					want, _ = m.run(events)
-					if got, _ = runQuery(t, tuning, 4, query, windowBytes, events); m.final {
+					got, _ = runQuery(t, tuning, 4, query, windowBytes, events)
+					if m.final {
 						expectChanges(t, tuning, got, want)
 					}
 					expectTable(t, tuning, got, want)
@@ -311,7 +318,8 @@ func groupModel(events []event, table bool) (changes []change) {
 			if g == e.group {
 				rows[g] = append(rows[g], e)
 			}
-			if times[g] = max(times[g], e.time); passes(rows[g]) {
+			times[g] = max(times[g], e.time)
+			if passes(rows[g]) {
 				changes = append(changes, change{g, summary(rows[g]), times[g]})
 			} else if passed {
 				changes = append(changes, change{g, "", times[g]})
@@ -354,8 +362,11 @@ func TestListsOfATableMatchAModel(t *testing.T) {
 			e := event{id: fmt.Sprint("id", rng.IntN(60)), value: rng.Int64N(50), time: int64(i)}
 			if _, found := latest[e.id]; i%300 < 100 || rng.IntN(20) == 0 {
 				e.group, latest[e.id] = "a", e
-			} else if delete(latest, e.id); !found {
-				continue
+			} else {
+				delete(latest, e.id)
+				if !found {
+					continue
+				}
 			}
 			ids, values, same := slices.Sorted(maps.Keys(latest)), []string{}, ""
 			for _, id := range ids {

@@ -26,7 +26,14 @@ func (s *Sandbox) Type(name string) *types.Type { return s.types[name] }
 // Queries lists the persistent queries in the order of their creation.
 func (s *Sandbox) Queries() (queries []plan.Query) {
 	for _, q := range s.queries {
-		queries = append(queries, plan.Query{ID: q.id, Plan: q.plan, Insert: q.insert, Statement: q.statement, Properties: q.properties, Types: q.types})
+		queries = append(queries, plan.Query{
+			ID:         q.id,
+			Plan:       q.plan,
+			Insert:     q.insert,
+			Statement:  q.statement,
+			Properties: q.properties,
+			Types:      q.types,
+		})
 	}
 	return queries
 }
@@ -85,11 +92,13 @@ func (s *Sandbox) Register(subject string, id int32, source schema.Source) (int3
 	if id == 0 {
 		ids := slices.Sorted(maps.Keys(s.schemas))
 		id = slices.Max(append(ids, 0)) + 1
-		if i := slices.IndexFunc(ids, func(i int32) bool { return s.schemas[i].Format() == c.Format() && s.schemas[i].Text() == c.Text() }); i >= 0 {
+		i := slices.IndexFunc(ids, func(i int32) bool { return s.schemas[i].Format() == c.Format() && s.schemas[i].Text() == c.Text() })
+		if i >= 0 {
 			id = ids[i]
 		}
 	}
-	if s.schemas[id] = c; !slices.Contains(s.subjects[subject], id) {
+	s.schemas[id] = c
+	if !slices.Contains(s.subjects[subject], id) {
 		s.subjects[subject] = append(s.subjects[subject], id)
 	}
 	return id, nil

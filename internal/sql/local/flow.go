@@ -168,7 +168,8 @@ func (f *flow) addPartitions(atStart bool) error {
 				return err
 			}
 			w := f.addWorker(i)
-			if w.start, w.config.End = start, end; f.limit.Muted && !atStart {
+			w.start, w.config.End = start, end
+			if f.limit.Muted && !atStart {
 				end = start
 			} else if !f.limit.Muted && !f.bounded() {
 				end = math.MaxInt64

@@ -19,7 +19,8 @@ func sinkValues(t *testing.T, s *Sandbox) (values []string) {
 func expectCount(t *testing.T, s *Sandbox, id string, counter exec.Counter, want int64) {
 	t.Helper()
 	counters, err := s.Counters(id)
-	if check(t, err); counters[counter] != want {
+	check(t, err)
+	if counters[counter] != want {
 		t.Errorf("%s is %d, want %d", counter, counters[counter], want)
 	}
 }
@@ -120,7 +121,12 @@ func TestLateRecordOfAJoinedSubquery(t *testing.T) {
 	} {
 		s := joinSandbox(t, Tuning{}, 1)
 		id := execute(t, s, "CREATE STREAM j AS SELECT rs.id, rs.v, x.v FROM rs LEFT JOIN ("+table+") x ON rs.id = x.id;").QueryID
-		for _, row := range []joinRow{{"l", "a", "late", "k", 30}, {"l", "k", "early", "a", 10}, {"l", "a", "early", "k", 10}, {"r", "k", "asked", "", 20}} {
+		for _, row := range []joinRow{
+			{"l", "a", "late", "k", 30},
+			{"l", "k", "early", "a", 10},
+			{"l", "a", "early", "k", 10},
+			{"r", "k", "asked", "", 20},
+		} {
 			row.produce(t, s, 0)
 			check(t, s.Flush())
 		}

@@ -118,7 +118,8 @@ func (s *subqueryTest) writeTables(random *rand.Rand) {
 		}
 		partitions[p][0].produce(s.t, s.Sandbox, p)
 		partitions[p] = partitions[p][1:]
-		if left[topic], written = partitions, written+1; random != nil {
+		left[topic], written = partitions, written+1
+		if random != nil {
 			check(s.t, s.Flush())
 		}
 	}
@@ -156,7 +157,8 @@ func TestJoinedSubqueriesCorrectTheirPast(t *testing.T) {
 			s.writeTables(random)
 			s.ask(tuning)
 			counters, err := s.Counters(s.id)
-			if check(t, err); counters[exec.Late]+counters[exec.PartlyLate] != 0 {
+			check(t, err)
+			if counters[exec.Late]+counters[exec.PartlyLate] != 0 {
 				t.Errorf("%s: the counters are %v", subquery.text, counters)
 			}
 		}
@@ -215,7 +217,11 @@ func TestLargeRowsOfATableReachTheNextStage(t *testing.T) {
 	execute(t, s, `CREATE TABLE j AS SELECT x.id, LEN(a) + LEN(b) + LEN(c) AS size
 		FROM (SELECT id, LPAD('', n, 'a') AS a, LPAD('', n, 'b') AS b, LPAD('', n, 'c') AS c
 			FROM (SELECT id, SUM(CAST(v AS INT)) AS n FROM ls GROUP BY id)) x JOIN rt ON x.id = rt.id;`)
-	for _, row := range []joinRow{{topic: "r", id: "k", value: "r"}, {topic: "l", id: "k", value: "1"}, {topic: "l", id: "k", value: "5999999"}} {
+	for _, row := range []joinRow{
+		{topic: "r", id: "k", value: "r"},
+		{topic: "l", id: "k", value: "1"},
+		{topic: "l", id: "k", value: "5999999"},
+	} {
 		row.produce(t, s, 0)
 		check(t, s.Flush())
 	}

@@ -32,7 +32,8 @@ func TestMovedRowSurvivesItsLateDeletion(t *testing.T) {
 		early := strings.Join(sinkTable(t, s), "") == want[0]
 		before := stages[join][1].changelog.end
 		check(t, s.Flush())
-		if expectLines(t, i, sinkTable(t, s), want); early && stages[join][1].changelog.end > before && i > 0 {
+		expectLines(t, i, sinkTable(t, s), want)
+		if early && stages[join][1].changelog.end > before && i > 0 {
 			overtaken++
 		}
 	}

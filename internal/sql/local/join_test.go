@@ -43,7 +43,8 @@ type joinRow struct {
 func (r joinRow) produce(t testing.TB, s *Sandbox, partition int) {
 	out := record.Record{Key: []byte(r.id), Timestamp: r.time}
 	if r.value != "" {
-		if out.Value = []byte(r.value); r.topic == "l" {
+		out.Value = []byte(r.value)
+		if r.topic == "l" {
 			out.Value = append(out.Value, ","+r.ref...)
 		}
 	}
@@ -66,7 +67,8 @@ func expectLines(t *testing.T, about any, got, want []string) {
 	slices.Sort(want)
 	for i := range max(len(got), len(want), 1) {
 		if i >= len(got) || i >= len(want) || got[i] != want[i] {
-			t.Fatalf("%+v: %d lines, want %d; from line %d:\n got %q\nwant %q", about, len(got), len(want), i, got[i:min(i+3, len(got))], want[i:min(i+3, len(want))])
+			t.Fatalf("%+v: %d lines, want %d; from line %d:\n got %q\nwant %q",
+				about, len(got), len(want), i, got[i:min(i+3, len(got))], want[i:min(i+3, len(want))])
 		}
 	}
 }
@@ -115,7 +117,8 @@ func TestStreamJoinsMatchAModel(t *testing.T) {
 		s.Properties["polylog.idle.ms"] = "5000"
 		from := " FROM ls " + kind.name + " JOIN rs "
 		key := map[bool]string{false: "ls.id", true: "ROWKEY"}[kind.left && kind.right]
-		execute(t, s, "CREATE STREAM j AS SELECT "+key+", ls.v, rs.v"+from+"WITHIN (1 SECOND, 3 SECONDS) GRACE PERIOD 2 SECONDS ON ls.id = rs.id;")
+		execute(t, s, "CREATE STREAM j AS SELECT "+key+", ls.v, rs.v"+from+
+			"WITHIN (1 SECOND, 3 SECONDS) GRACE PERIOD 2 SECONDS ON ls.id = rs.id;")
 		var rows []joinRow
 		for i := range 200 {
 			if random.IntN(10) == 0 {
@@ -126,7 +129,8 @@ func TestStreamJoinsMatchAModel(t *testing.T) {
 				value: fmt.Sprint("v", i, strings.Repeat("x", random.IntN(200))), time: max(0, now-random.Int64N(2)*random.Int64N(2000)),
 			}
 			rows = append(rows, row)
-			if row.produce(t, s, max(0, random.IntN(8)-6)); i%90 == 0 {
+			row.produce(t, s, max(0, random.IntN(8)-6))
+			if i%90 == 0 {
 				check(t, s.Flush())
 			}
 		}
@@ -216,11 +220,13 @@ func changeTables(t *testing.T, s *Sandbox, random *rand.Rand) map[string]map[st
 			topic: []string{"l", "l", "r"}[random.IntN(3)], id: fmt.Sprint("k", random.IntN(16)), value: fmt.Sprint("v", random.IntN(3)),
 			ref: []string{"", "k0", "k0", "k0", "k1", "k2", "k3"}[random.IntN(7)], time: random.Int64N(1000),
 		}
-		if tables[row.topic][row.id] = row; random.IntN(4) == 0 && (i < 150 || row.id != "k0") {
+		tables[row.topic][row.id] = row
+		if random.IntN(4) == 0 && (i < 150 || row.id != "k0") {
 			row.value = ""
 			delete(tables[row.topic], row.id)
 		}
-		if row.produce(t, s, AnyPartition); i%60 == 0 {
+		row.produce(t, s, AnyPartition)
+		if i%60 == 0 {
 			check(t, s.Flush())
 		}
 	}
@@ -232,7 +238,8 @@ func changeTables(t *testing.T, s *Sandbox, random *rand.Rand) map[string]map[st
 func sinkTable(t *testing.T, s *Sandbox) []string {
 	rows := map[string]string{}
 	for _, r := range sinkRecords(t, s) {
-		if rows[string(r.Key)] = string(r.Key) + "," + string(r.Value); r.Value == nil {
+		rows[string(r.Key)] = string(r.Key) + "," + string(r.Value)
+		if r.Value == nil {
 			delete(rows, string(r.Key))
 		}
 	}
@@ -244,7 +251,8 @@ func TestTableJoinsMatchAModel(t *testing.T) {
 	for seed := range uint64(48) {
 		kind, foreign, filtered, tuning := joinKinds[seed%6%4], seed%6 >= 4, seed >= 24, joinTunings(seed)[seed/6%4]
 		key := map[string]string{"INNER": "lt.id", "LEFT": "lt.id", "RIGHT": "rt.id", "FULL": "ROWKEY"}[kind.name]
-		query := fmt.Sprintf("SELECT %s, lt.v, rt.v FROM lt %s JOIN rt ON lt.%s = rt.id", key, kind.name, map[bool]string{false: "id", true: "ref"}[foreign])
+		query := fmt.Sprintf("SELECT %s, lt.v, rt.v FROM lt %s JOIN rt ON lt.%s = rt.id",
+			key, kind.name, map[bool]string{false: "id", true: "ref"}[foreign])
 		if filtered {
 			query += " WHERE IFNULL(lt.v, '') <> IFNULL(rt.v, '')"
 		}
@@ -350,7 +358,12 @@ func TestJoinStateFormat(t *testing.T) {
 	} {
 		s := joinSandbox(t, Tuning{MemoryBytes: 1 << 20}, 1)
 		execute(t, s, "CREATE "+map[byte]string{'s': "STREAM", 't': "TABLE"}[from[1]]+" j AS SELECT * FROM "+from+";")
-		for _, row := range []joinRow{{"l", "a", "x", "k", 1000}, {"l", "b", "y", "m", 1001}, {"r", "a", "z", "", 1002}, {"r", "k", "w", "", 1003}} {
+		for _, row := range []joinRow{
+			{"l", "a", "x", "k", 1000},
+			{"l", "b", "y", "m", 1001},
+			{"r", "a", "z", "", 1002},
+			{"r", "k", "w", "", 1003},
+		} {
 			row.produce(t, s, 0)
 			check(t, s.Flush())
 		}
@@ -369,7 +382,8 @@ func TestTableStateFormat(t *testing.T) {
 	joinRow{topic: "l", id: "a", value: "x", time: 1000}.produce(t, s, 1)
 	joinRow{topic: "l", id: "b", time: 1001}.produce(t, s, 1)
 	check(t, s.Flush())
-	script.Section(t, "../../../docs/format/sql-state.md", "tables", "```\n"+strings.Join(storedEntries(t, s.queries[0].stages[1][0]), "\n")+"\n```\n")
+	script.Section(t, "../../../docs/format/sql-state.md", "tables", "```\n"+
+		strings.Join(storedEntries(t, s.queries[0].stages[1][0]), "\n")+"\n```\n")
 }
 
 // BenchmarkJoins measures a record on each side. With one key, the time must not grow with b.N.

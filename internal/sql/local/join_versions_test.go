@@ -30,7 +30,8 @@ func TestStreamBehindItsTableMatchesAModel(t *testing.T) {
 			change.produce(t, s, AnyPartition)
 			table[change.id] = change.value
 			row := joinRow{topic: "l", id: fmt.Sprint("k", random.IntN(3)), value: fmt.Sprint("l", i), time: change.time + random.Int64N(2)}
-			if waiting, want = append(waiting, row), append(want, row.value+","+table[row.id]); len(waiting) < 25 {
+			waiting, want = append(waiting, row), append(want, row.value+","+table[row.id])
+			if len(waiting) < 25 {
 				continue
 			}
 			check(t, s.Flush())
@@ -67,7 +68,8 @@ func TestJoinIgnoresTheOrderOfATablesPartitions(t *testing.T) {
 				p := random.IntN(len(partitions))
 				partitions[p] = append(partitions[p], change)
 			}
-			expectLines(t, fmt.Sprint(table, tuning), joinAfterTable(t, tuning, table, partitions, random), joinAfterTable(t, Tuning{}, table, partitions, nil))
+			expectLines(t, fmt.Sprint(table, tuning), joinAfterTable(t, tuning, table, partitions, random),
+				joinAfterTable(t, Tuning{}, table, partitions, nil))
 		}
 	}
 }
@@ -82,7 +84,8 @@ func joinAfterTable(t *testing.T, tuning Tuning, table string, partitions [3][]j
 			continue
 		}
 		partitions[p][0].produce(t, s, p)
-		if partitions[p] = partitions[p][1:]; random != nil {
+		partitions[p] = partitions[p][1:]
+		if random != nil {
 			check(t, s.Flush())
 		}
 	}
@@ -94,7 +97,8 @@ func joinAfterTable(t *testing.T, tuning Tuning, table string, partitions [3][]j
 	}
 	check(t, s.Flush())
 	counters, err := s.Counters(id)
-	if check(t, err); counters[exec.Late] != 0 {
+	check(t, err)
+	if counters[exec.Late] != 0 {
 		t.Errorf("%d records were dropped as late", counters[exec.Late])
 	}
 	for _, r := range sinkRecords(t, s) {

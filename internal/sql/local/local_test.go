@@ -62,7 +62,8 @@ func startQuery(t *testing.T, s *Sandbox, topics Topics, text string, got *[]int
 func drain(t *testing.T, q *Query) Status {
 	for {
 		status, err := q.Step(testNow)
-		if check(t, err); !status.More {
+		check(t, err)
+		if !status.More {
 			return status
 		}
 	}
@@ -86,7 +87,8 @@ func TestPushQueryReadsNewPartitions(t *testing.T) {
 	drain(t, q)
 	check(t, s.CreateTopic(plan.Topic{Name: "numbers", Partitions: 2}))
 	check(t, s.Produce("numbers", 1, numberRecords(1)...))
-	if drain(t, q); !slices.Equal(got, []int64{1, 2, 3}) {
+	drain(t, q)
+	if !slices.Equal(got, []int64{1, 2, 3}) {
 		t.Errorf("counts %v", got)
 	}
 }
@@ -169,7 +171,8 @@ func TestCommitsAreBounded(t *testing.T) {
 		}
 	}
 	counters, err := s.Counters(id)
-	if check(t, err); counters[exec.RecordsIn] != 300 || counters[exec.RecordsOut] != 30_000 || counters[exec.ExpressionFailed] != 10_000 {
+	check(t, err)
+	if counters[exec.RecordsIn] != 300 || counters[exec.RecordsOut] != 30_000 || counters[exec.ExpressionFailed] != 10_000 {
 		t.Errorf("counters %v", counters)
 	}
 }
@@ -199,7 +202,11 @@ func TestSkewedBackfillOfJoins(t *testing.T) {
 			for range random.IntN(8) {
 				id, a, b := fmt.Sprint("s", len(want)), key(), key()
 				want = append(want, id+","+current["a"+a]+","+current["b"+b])
-				check(t, s.Produce("s", AnyPartition, record.Record{Timestamp: time, Key: []byte(id), Value: fmt.Appendf(nil, `{"a":%q,"b":%q}`, a, b)}))
+				check(t, s.Produce("s", AnyPartition, record.Record{
+					Timestamp: time,
+					Key:       []byte(id),
+					Value:     fmt.Appendf(nil, `{"a":%q,"b":%q}`, a, b),
+				}))
 			}
 		}
 		check(t, s.Flush())
@@ -211,7 +218,8 @@ func TestSkewedBackfillOfJoins(t *testing.T) {
 			}
 		}
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) {
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
 			t.Fatalf("%+v:\n got %v\nwant %v", tuning, got, want)
 		}
 	}
@@ -267,7 +275,8 @@ func TestMarksAreSpaced(t *testing.T) {
 		{0, `{"n":0}`, false, 1, 4700},
 		{1, `{"n":0}`, true, 1, 4699},
 	} {
-		if s.Now += c.after; c.value != "" {
+		s.Now += c.after
+		if c.value != "" {
 			check(t, s.Produce("numbers", 0, record.Record{Value: []byte(c.value)}))
 		}
 		before := sender.outputs[0].end
@@ -306,7 +315,8 @@ func TestExchangeFormat(t *testing.T) {
 	execute(t, s, `
 		CREATE TABLE people (id STRING PRIMARY KEY, city STRING) WITH (kafka_topic='people', value_format='JSON', partitions=1);
 		CREATE TABLE cities AS SELECT city, COUNT(*) AS n FROM people GROUP BY city;`)
-	check(t, s.Produce("people", 0, parseRecord(`a | {"city":"x"} | 1000`), parseRecord(`a | {"city":"y"} | 900`), parseRecord(`a | {"city":"y"} | 1001`)))
+	check(t, s.Produce("people", 0, parseRecord(`a | {"city":"x"} | 1000`),
+		parseRecord(`a | {"city":"y"} | 900`), parseRecord(`a | {"city":"y"} | 1001`)))
 	source, sender, receiver := s.queries[0].stages[0][0], s.queries[0].stages[1][0], s.queries[0].stages[2][0]
 	for _, w := range []*worker{source, sender} {
 		_, err := s.turn(w)

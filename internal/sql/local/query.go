@@ -111,7 +111,8 @@ func (q *Query) beginRound(now int64) error {
 			continue
 		}
 		if w.stage.Source != nil {
-			if sources--; sources < 0 {
+			sources--
+			if sources < 0 {
 				q.status.Done = false
 				continue
 			}

@@ -126,14 +126,16 @@ func (c *reader) read() (atEnd bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if start = min(start, c.until); c.next < start {
+	start = min(start, c.until)
+	if c.next < start {
 		c.lost, c.next = c.lost+int64(start-c.next), start
 	}
 	if c.next >= min(end, c.until) {
 		return true, nil
 	}
 	c.buffer = c.buffer[:0]
-	if c.after, err = c.partition.read(c.next, readBytes, c.keep); err == nil && c.after <= c.next {
+	c.after, err = c.partition.read(c.next, readBytes, c.keep)
+	if err == nil && c.after <= c.next {
 		err = exec.ErrNotYet
 	}
 	if err != nil {

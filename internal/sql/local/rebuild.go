@@ -26,7 +26,8 @@ func (oldRows) Close() {}
 
 // remember stores what REFRESH needs of the statement that has created or replaced a query.
 func (s *Sandbox) remember(q *persistentQuery, r *plan.Result) (err error) {
-	switch q.types = r.Types; {
+	q.types = r.Types
+	switch {
 	case r.Refreshed != nil:
 		q.statement, q.properties = r.Refreshed.Statement, r.Refreshed.Properties
 	case r.Relation != nil:
@@ -72,7 +73,8 @@ func (s *Sandbox) refreshDependents(r *plan.Result) (warnings []string) {
 		if err == nil {
 			_, err = s.apply(planned)
 		}
-		if warnings = append(warnings, plan.DependentWarning(table, err)); err != nil && !q.paused {
+		warnings = append(warnings, plan.DependentWarning(table, err))
+		if err != nil && !q.paused {
 			q.paused, q.failed = true, true
 		}
 	}

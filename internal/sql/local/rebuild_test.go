@@ -79,7 +79,11 @@ func (s *rebuildTest) change(count int) {
 	for range count {
 		s.written++
 		topic, kind := "items", fmt.Sprint("kind", s.random.IntN(8))
-		r := record.Record{Timestamp: int64(s.written), Key: fmt.Append(nil, "id", s.random.IntN(40)), Value: fmt.Append(nil, kind, ",", s.written)}
+		r := record.Record{
+			Timestamp: int64(s.written),
+			Key:       fmt.Append(nil, "id", s.random.IntN(40)),
+			Value:     fmt.Append(nil, kind, ",", s.written),
+		}
 		if s.random.IntN(6) == 0 {
 			topic, r.Key, r.Value = "labels", []byte(kind), fmt.Append(nil, "label", s.written)
 		}
@@ -97,7 +101,8 @@ func (s *rebuildTest) rows(topic string) (rows map[string]string, count int) {
 		records, err := s.Records(topic, p, 0)
 		check(s.t, err)
 		for _, r := range records {
-			if delete(rows, string(r.Key)); r.Value != nil {
+			delete(rows, string(r.Key))
+			if r.Value != nil {
 				rows[string(r.Key)] = string(r.Value)
 			}
 		}

@@ -119,7 +119,8 @@ func (s *Sandbox) ExecuteStatement(statement syntax.Statement, text string) (Res
 		}
 		return Result{}, nil
 	case *syntax.Define:
-		if s.variables[st.Name] = st.Value; st.Undefine {
+		s.variables[st.Name] = st.Value
+		if st.Undefine {
 			delete(s.variables, st.Name)
 		}
 		return Result{}, nil
@@ -153,7 +154,8 @@ func (s *Sandbox) control(c *syntax.Control) error {
 		queries = []*persistentQuery{q}
 	}
 	for _, q := range queries {
-		if q.paused, q.failed = c.Verb == "PAUSE", false; c.Verb == "TERMINATE" {
+		q.paused, q.failed = c.Verb == "PAUSE", false
+		if c.Verb == "TERMINATE" {
 			s.terminate(q.id)
 		}
 	}
@@ -191,7 +193,8 @@ func (s *Sandbox) apply(r *plan.Result) (id string, err error) {
 	case r.Insert != nil:
 		err = s.insert(r.Insert, &to)
 	case r.Drop != nil:
-		if delete(s.relations, r.Drop.Name); r.DeleteTopic {
+		delete(s.relations, r.Drop.Name)
+		if r.DeleteTopic {
 			delete(s.topics, r.Drop.Topic)
 			delete(s.subjects, r.Drop.Topic+"-key")
 			delete(s.subjects, r.Drop.Topic+"-value")

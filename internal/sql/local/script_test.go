@@ -98,7 +98,8 @@ func (s *session) run(c *script.Command) []string {
 		err = s.CreateTopic(plan.Topic{Name: c.Args[0], Partitions: int(c.Int("partitions", 1)), Config: c.Named})
 	case "produce", "load":
 		for _, line := range c.Body {
-			if err = s.Produce(c.Args[0], int(c.Int("partition", AnyPartition)), parseRecord(line)); err == nil && c.Name == "produce" {
+			err = s.Produce(c.Args[0], int(c.Int("partition", AnyPartition)), parseRecord(line))
+			if err == nil && c.Name == "produce" {
 				err = s.Flush()
 			}
 			if err != nil {
@@ -168,7 +169,8 @@ func parseRecord(line string) (r record.Record) {
 		return []byte(text)
 	}
 	for i, part := range strings.Split(line, " | ") {
-		switch part = strings.TrimSpace(part); i {
+		part = strings.TrimSpace(part)
+		switch i {
 		case 0:
 			r.Key = bytesOf(part)
 		case 1:

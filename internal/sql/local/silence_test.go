@@ -35,7 +35,8 @@ func TestBurstAfterSilence(t *testing.T) {
 				}
 			}
 			counters, err := s.Counters(id)
-			if check(t, err); counters[exec.Late] != 0 || counters[exec.RecordsOut] != 290 {
+			check(t, err)
+			if counters[exec.Late] != 0 || counters[exec.RecordsOut] != 290 {
 				t.Errorf("%s with %+v: %d rows were late and %d written, want 0 and 290", name, tuning, counters[exec.Late], counters[exec.RecordsOut])
 				break
 			}
@@ -68,7 +69,8 @@ func TestOldRowsWaitForTheOtherPartitions(t *testing.T) {
 			run(c.gap)
 		}
 		counters, err := s.Counters(id)
-		if check(t, err); counters[exec.Late] != c.late || counters[exec.RecordsOut] != c.written {
+		check(t, err)
+		if counters[exec.Late] != c.late || counters[exec.RecordsOut] != c.written {
 			t.Errorf("%+v: %d rows were late and %d written", c, counters[exec.Late], counters[exec.RecordsOut])
 		}
 	}
@@ -90,7 +92,8 @@ func TestIdleTimeoutSleepsUntilAResultIsDue(t *testing.T) {
 			status, err := stages[len(stages)-1][0].step(s.Now)
 			check(t, err)
 			s.Now = status.WakeAt
-			if check(t, s.Flush()); writtenAfter == 0 && len(sinkRecords(t, s)) > 0 {
+			check(t, s.Flush())
+			if writtenAfter == 0 && len(sinkRecords(t, s)) > 0 {
 				writtenAfter = s.Now - testNow
 			}
 		}
@@ -106,7 +109,8 @@ func TestTimersKeepRunningWhenTheClockIsSetBack(t *testing.T) {
 		execute(t, s, "CREATE TABLE j WITH (IDLE_TIMEOUT='1 SECOND') AS SELECT id, COUNT(*) AS n FROM ls WINDOW TUMBLING (SIZE 35 SECONDS) GROUP BY id EMIT FINAL;")
 		joinRow{topic: "l", id: "a", value: "x"}.produce(t, s, 0)
 		for i := range 600 {
-			if s.Now += 100; i == setBackAt {
+			s.Now += 100
+			if i == setBackAt {
 				s.Now -= 600_000
 			}
 			for _, stage := range s.queries[0].stages {

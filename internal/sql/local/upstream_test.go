@@ -81,7 +81,8 @@ func TestBackfillOfAChainClosesWindowsOnItsWay(t *testing.T) {
 			mostOpen = max(mostOpen, w.query.Counters()[exec.RecordsIn]-counted)
 			counted += row.Values[1].Int
 		})
-		if w.run(t, s); counted != total-1000 || mostOpen > total/4 {
+		w.run(t, s)
+		if counted != total-1000 || mostOpen > total/4 {
 			t.Errorf("%q: the closed windows have %d rows, and the open ones had up to %d", timestamp, counted, mostOpen)
 		}
 	}
@@ -103,7 +104,8 @@ func TestWatermarkPassesAnIdleChainOnlyAfterABarrier(t *testing.T) {
 	check(t, s.Produce("a", 1, timedRecord(2)))
 	w.paused = false
 	w.run(t, s)
-	if w.run(t, s); fmt.Sprint(counts) != "[2]" {
+	w.run(t, s)
+	if fmt.Sprint(counts) != "[2]" {
 		t.Errorf("the windows have %v rows, want [2]", counts)
 	}
 }

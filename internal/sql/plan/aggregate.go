@@ -69,7 +69,11 @@ func isDeclaredTable(table operator) bool {
 // dropEmptyGroups filters the aggregation's result as HAVING COUNT(*) > 0 does.
 func (b *builder) dropEmptyGroups() error {
 	rows := &syntax.Call{Name: "COUNT", Star: true}
-	condition, err := b.above("HAVING", false).condition(&syntax.Binary{Op: ">", Left: rows, Right: &syntax.Literal{Kind: types.Int, Text: "0"}})
+	condition, err := b.above("HAVING", false).condition(&syntax.Binary{
+		Op:    ">",
+		Left:  rows,
+		Right: &syntax.Literal{Kind: types.Int, Text: "0"},
+	})
 	if err == nil {
 		b.filter(condition)
 	}
@@ -118,7 +122,8 @@ func (b *builder) groupBy() error {
 	a.Final = q.Emit == syntax.EmitFinal || p.mode == History
 	a.bounds = []int{p.newColumn(windowStart, types.BigIntType, true), p.newColumn(windowEnd, types.BigIntType, true)}
 	b.scope.own = slices.Concat(b.scope.own, []named{{name: windowStart, id: a.bounds[0]}, {name: windowEnd, id: a.bounds[1]}})
-	if b.final = a.Final; a.Window.Kind == format.Session {
+	b.final = a.Final
+	if a.Window.Kind == format.Session {
 		b.setWindow(format.Session, 0, a.bounds)
 	} else {
 		b.setWindow(a.Window.Kind, a.Window.Size, a.bounds)

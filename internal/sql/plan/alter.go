@@ -73,7 +73,8 @@ func (p *planner) drop(s *syntax.Drop) error {
 	}
 	for _, other := range p.catalog.RelationNames() {
 		if s.DeleteTopic && other != r.Name && p.catalog.Relation(other).Topic == r.Topic {
-			return syntax.Errorf(s.Name, "%s also uses the topic %s: drop it first, or remove DELETE TOPIC", syntax.FormatName(other), syntax.QuoteString(r.Topic))
+			return syntax.Errorf(s.Name, "%s also uses the topic %s: drop it first, or remove DELETE TOPIC",
+				syntax.FormatName(other), syntax.QuoteString(r.Topic))
 		}
 	}
 	p.result.Drop, p.result.DeleteTopic = r, s.DeleteTopic

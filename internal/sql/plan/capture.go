@@ -50,7 +50,8 @@ func (p *planner) capture(s *syntax.Create, old, r *Relation) error {
 	if err := p.addColumns(r, s.Columns); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(s.Columns, func(c syntax.ColumnDef) bool { return c.Role == syntax.HeaderColumn || c.Role == syntax.HeadersColumn }); i >= 0 {
+	i := slices.IndexFunc(s.Columns, func(c syntax.ColumnDef) bool { return c.Role == syntax.HeaderColumn || c.Role == syntax.HeadersColumn })
+	if i >= 0 {
 		return syntax.Errorf(s.Columns[i].Name, "the rows of a captured table have no headers: remove the column")
 	}
 	connector, source, err := catalog.SourceTable(s.From, len(r.fields(PartKey)) > 0)
@@ -109,8 +110,14 @@ func (p *planner) takeColumns(r *Relation, source *feed.Table) error {
 }
 
 var defaultTypes = map[feed.Class]*types.Type{
-	feed.Boolean: types.BooleanType, feed.Int: types.IntType, feed.BigInt: types.BigIntType, feed.Float: types.DoubleType, feed.Bytes: types.BytesType,
-	feed.Date: types.DateType, feed.Time: types.TimeType, feed.Timestamp: types.TimestampType,
+	feed.Boolean:   types.BooleanType,
+	feed.Int:       types.IntType,
+	feed.BigInt:    types.BigIntType,
+	feed.Float:     types.DoubleType,
+	feed.Bytes:     types.BytesType,
+	feed.Date:      types.DateType,
+	feed.Time:      types.TimeType,
+	feed.Timestamp: types.TimestampType,
 }
 
 // defaultColumn returns the value column for a column of the source. A name that PostgreSQL takes without quotes needs
@@ -228,7 +235,8 @@ func (p *planner) replaceCaptured(s *syntax.Create, old, r *Relation) error {
 		changed = "the formats"
 	}
 	if changed != "" {
-		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again", changed, old.Kind(), syntax.FormatName(old.Name))
+		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again",
+			changed, old.Kind(), syntax.FormatName(old.Name))
 	}
 	for _, q := range p.catalog.Queries() {
 		if q.fills(r.Name) {

@@ -32,7 +32,9 @@ func TestCaptureNeedsAServer(t *testing.T) {
 	const capture = `{"connector":"shop","table":"public.t"}`
 	stored := marshal(t, r.Relation) + marshal(t, r.Plan) + r.Plan.Explain()
 	for _, want := range []string{
-		`"captured":` + capture, `{"version":3,"mode":"persistent","stages":[{"capture":` + capture, "follow 'public.t' through connector `shop`: ID",
+		`"captured":` + capture,
+		`{"version":3,"mode":"persistent","stages":[{"capture":` + capture,
+		"follow 'public.t' through connector `shop`: ID",
 	} {
 		if !strings.Contains(stored, want) {
 			t.Errorf("%s lacks %s", stored, want)

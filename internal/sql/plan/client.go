@@ -32,7 +32,14 @@ func (p *planner) selectStatement(q *syntax.Query) error {
 		default:
 			return p.explainAssumed(err)
 		}
-		*p = planner{catalog: p.catalog, props: p.props, samples: p.samples, assumed: p.assumed, currentRowsOnly: p.currentRowsOnly, narrowSums: p.narrowSums}
+		*p = planner{
+			catalog:         p.catalog,
+			props:           p.props,
+			samples:         p.samples,
+			assumed:         p.assumed,
+			currentRowsOnly: p.currentRowsOnly,
+			narrowSums:      p.narrowSums,
+		}
 	}
 }
 
@@ -43,7 +50,8 @@ func (c *Client) IsKey(column int) bool {
 
 // clientQuery is one attempt of selectStatement.
 func (p *planner) clientQuery(q *syntax.Query) error {
-	if p.mode = p.modeOf(q); p.mode == Push && len(q.OrderBy) > 0 {
+	p.mode = p.modeOf(q)
+	if p.mode == Push && len(q.OrderBy) > 0 {
 		return syntax.Errorf(q.OrderBy[0].Expr, "a query with EMIT never ends, so it cannot be sorted: remove EMIT, or use QUALIFY for the top rows")
 	}
 	s, err := p.query(q)
@@ -74,7 +82,8 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 		}
 		l.add(&Step{Sort: sort}, l.ids)
 	}
-	if l.arrange(ids); q.Limit != nil {
+	l.arrange(ids)
+	if q.Limit != nil {
 		l.add(&Step{Limit: &Limit{Rows: *q.Limit}}, ids)
 	}
 	plan := p.complete(l)

@@ -78,7 +78,8 @@ func (p *planner) declare(s *syntax.Create, r *Relation) error {
 		return err
 	}
 	if _, exists := p.catalog.Topic(r.Topic); !exists && w.partitions == 0 {
-		return syntax.NotFoundf(w.at("KAFKA_TOPIC"), "the topic %s does not exist: check its name, or add PARTITIONS=1 or more to create it", syntax.QuoteString(r.Topic))
+		return syntax.NotFoundf(w.at("KAFKA_TOPIC"), "the topic %s does not exist: check its name, or add PARTITIONS=1 or more to create it",
+			syntax.QuoteString(r.Topic))
 	}
 	if err := p.ensureTopic(r, w, Topic{}); err != nil {
 		return err

@@ -74,7 +74,8 @@ func fieldList(fields []types.Field) string {
 }
 
 func explainFormat(s format.Spec, columns []types.Field) string {
-	return string(s.Name) + when(len(columns) > 0, " ("+fieldList(columns)+")") + when(s.Window != "", " with a "+strings.ToLower(string(s.Window))+" window")
+	return string(s.Name) + when(len(columns) > 0, " ("+fieldList(columns)+")") +
+		when(s.Window != "", " with a "+strings.ToLower(string(s.Window))+" window")
 }
 
 func explainTimestamp(t *Timestamp, columns []types.Field) string {
@@ -87,7 +88,8 @@ func explainTimestamp(t *Timestamp, columns []types.Field) string {
 func duration(ms int64) string { return syntax.FormatDuration(time.Duration(ms) * time.Millisecond) }
 
 func explainBounds(name string, b Bounds) string {
-	return when(b.Min > math.MinInt64, fmt.Sprintf(", %s from %d", name, b.Min)) + when(b.Max < math.MaxInt64, fmt.Sprintf(", %s up to %d", name, b.Max))
+	return when(b.Min > math.MinInt64, fmt.Sprintf(", %s from %d", name, b.Min)) +
+		when(b.Max < math.MaxInt64, fmt.Sprintf(", %s up to %d", name, b.Max))
 }
 
 func explainInput(stage *Stage) string {
@@ -97,10 +99,12 @@ func explainInput(stage *Stage) string {
 		text := fmt.Sprintf("%s %s join of stages %s", kind[[2]bool{j.LeftOuter, j.RightOuter}], j.Kind, from)
 		return text + when(j.Kind == StreamStream && j.Before != unbounded,
 			fmt.Sprintf(", from %s before to %s after, grace %s", duration(j.Before), duration(j.After), duration(j.Grace))) +
-			when(j.IdleTimeout > 0, ", idle timeout "+duration(j.IdleTimeout)) + when(j.Current, ", with the current row, after waiting for the connector")
+			when(j.IdleTimeout > 0, ", idle timeout "+duration(j.IdleTimeout)) +
+			when(j.Current, ", with the current row, after waiting for the connector")
 	}
 	if c := stage.Capture; c != nil {
-		return fmt.Sprintf("follow %s through connector %s: %s", syntax.QuoteString(c.Table), syntax.FormatName(c.Connector), names(stage.Columns))
+		return fmt.Sprintf("follow %s through connector %s: %s",
+			syntax.QuoteString(c.Table), syntax.FormatName(c.Connector), names(stage.Columns))
 	}
 	s := stage.Source
 	if s == nil {
@@ -110,10 +114,12 @@ func explainInput(stage *Stage) string {
 		when(len(stage.Columns) > 0, ": "+names(stage.Columns)) + explainTimestamp(s.Timestamp, stage.Columns) +
 		when(!s.Earliest, ", new records only")
 	if r := s.Range; r != nil {
-		text += explainBounds("partitions", r.Partition) + explainBounds("offsets", r.Offset) + when(r.MinTime > 0, fmt.Sprint(", times from ", r.MinTime))
+		text += explainBounds("partitions", r.Partition) + explainBounds("offsets", r.Offset) +
+			when(r.MinTime > 0, fmt.Sprint(", times from ", r.MinTime))
 	}
 	if l := s.Lookup; l != nil {
-		text += when(l.Keys == nil, ", scanning") + when(l.Keys != nil, fmt.Sprintf(", looking up %d key", len(l.Keys))) + when(len(l.Keys) > 1, "s") +
+		text += when(l.Keys == nil, ", scanning") +
+			when(l.Keys != nil, fmt.Sprintf(", looking up %d key", len(l.Keys))) + when(len(l.Keys) > 1, "s") +
 			explainBounds("window starts", l.WindowStart) + explainBounds("window ends", l.WindowEnd)
 	}
 	return text
@@ -126,7 +132,8 @@ func explainStep(s *Step, in []types.Field) string {
 	}
 	node := func(n *expr.Node) string { return n.Format(columns) }
 	call := func(c Call) string {
-		return function.WrittenName(c.Function) + "(" + when(c.Distinct, "DISTINCT ") + joinTexts(c.Args, node) + when(len(c.Args) == 0, "*") + ")"
+		return function.WrittenName(c.Function) +
+			"(" + when(c.Distinct, "DISTINCT ") + joinTexts(c.Args, node) + when(len(c.Args) == 0, "*") + ")"
 	}
 	order := func(o Order) string { return in[o.Column].Name + when(o.Descending, " DESC") }
 	per := func(keys int) string { return when(keys > 0, " per "+names(in[:keys])) }

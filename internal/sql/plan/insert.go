@@ -55,7 +55,8 @@ func (in *Insert) Evaluate(c *function.Context) (key, value []types.Value, times
 func (p *planner) target(name syntax.Name) (*Relation, error) {
 	r, err := p.relation(name, name.Text)
 	if err == nil && r.ReadOnly {
-		return nil, syntax.Errorf(name, "%s is a SOURCE %s, which is read-only: declare it without SOURCE to write to it", syntax.FormatName(r.Name), r.Kind())
+		return nil, syntax.Errorf(name, "%s is a SOURCE %s, which is read-only: declare it without SOURCE to write to it",
+			syntax.FormatName(r.Name), r.Kind())
 	}
 	if err != nil || r.Derived {
 		return r, err
@@ -114,7 +115,8 @@ func (p *planner) insertValues(s *syntax.InsertValues) error {
 		i := slices.IndexFunc(columns, func(c Column) bool { return c.Name == name.Text })
 		switch text := syntax.FormatName(name.Text); {
 		case i < 0:
-			return syntax.Errorf(name, "%s has no column %s to write%s", syntax.FormatName(r.Name), text, syntax.DidYouMean(name.Text, r.columnNames()))
+			return syntax.Errorf(name, "%s has no column %s to write%s",
+				syntax.FormatName(r.Name), text, syntax.DidYouMean(name.Text, r.columnNames()))
 		case isHeader(columns[i]):
 			return syntax.Errorf(name, "%s holds headers, which INSERT cannot write: list the other columns", text)
 		case in.columns[i] != nil:
@@ -180,13 +182,15 @@ func (p *planner) fit(at syntax.Node, s *selection, columns []output, r *Relatio
 		if o.key >= 0 {
 			c.Part = PartKey
 		}
-		if got = append(got, c); !fits {
+		got = append(got, c)
+		if !fits {
 			continue
 		}
 		want := r.Columns[i].Type
 		n, err := expr.Convert(p.ref(o.id), want)
 		widens := want.Equal(function.CommonType(c.Type, want)) || want.Kind == types.Decimal && c.Type.Numeric() && c.Type.Kind != types.Double
-		if fits = err == nil && widens && o.name == r.Columns[i].Name; fits {
+		fits = err == nil && widens && o.name == r.Columns[i].Name
+		if fits {
 			columns[i].id = compute.define(p, o.name, n, o.key >= 0)
 		}
 	}

@@ -99,7 +99,8 @@ func (b *builder) join(j *syntax.Join) error {
 	p := b.p
 	op := &joinOp{rightFirst: len(p.columns), earlier: b.lastJoin}
 	b.lastJoin, p.joins = op, true
-	if op.Current = !b.table && p.mode != History && readsOnly(&syntax.Query{From: j.Source}, p.capturedTables()); op.Current {
+	op.Current = !b.table && p.mode != History && readsOnly(&syntax.Query{From: j.Source}, p.capturedTables())
+	if op.Current {
 		if err := p.useLatest(j, "a join of a stream with a captured table"); err != nil {
 			return err
 		}
@@ -107,7 +108,8 @@ func (b *builder) join(j *syntax.Join) error {
 	past, current := p.needsPast, p.needsCurrent
 	p.needsPast, p.needsCurrent = past || !b.table && !p.tableFirst() && !op.Current, current || op.Current
 	right, err := p.from(j.Source)
-	if p.needsPast, p.needsCurrent = past, current; err != nil {
+	p.needsPast, p.needsCurrent = past, current
+	if err != nil {
 		return err
 	}
 	op.rightEnd = len(p.columns)
@@ -142,11 +144,13 @@ func (b *builder) join(j *syntax.Join) error {
 	b.joinKeys(op, right, on, onKey)
 	op.leftCompared, _ = b.joinColumns(op.left, nil, compared.left)
 	op.rightCompared, _ = b.joinColumns(op.right, nil, compared.right)
-	if b.op = op; op.Kind == ForeignKey {
+	b.op = op
+	if op.Kind == ForeignKey {
 		return nil
 	}
 	before := b.keys
-	if b.keyAfterJoin(op, on, onKey); onKey && !b.strictKeys {
+	b.keyAfterJoin(op, on, onKey)
+	if onKey && !b.strictKeys {
 		b.matchPaddedWithNothing(op, before[0], on.left[0])
 	}
 	return nil
@@ -197,9 +201,11 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, on equali
 	case !b.table && op.RightOuter:
 		return syntax.Errorf(j, "only the stream triggers a join with a table, so it cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
 	case !b.table:
-		if op.Kind = StreamTable; !b.p.tableFirst() && !op.Current {
+		op.Kind = StreamTable
+		if !b.p.tableFirst() && !op.Current {
 			op.order = b.p.passSuperseded(right.op)
-			if op.Superseded = op.order != nil; !op.Superseded && correctable(right.op) {
+			op.Superseded = op.order != nil
+			if !op.Superseded && correctable(right.op) {
 				op.Corrections, op.order = true, b.p.passCorrections(right.op)
 			}
 		}
@@ -261,7 +267,8 @@ func (p *planner) passCorrections(table operator) (until []int) {
 	case *filterOp:
 		until = p.passCorrections(op.input)
 	case *aggregateOp:
-		if op.Corrections = true; op.Retract {
+		op.Corrections = true
+		if op.Retract {
 			op.until = p.passCorrections(op.input)
 		} else { // a stream's rows are all ordinary changes
 			op.until = []int{op.input.define(p, "corrected until", expr.Constant(types.Value{}, types.BigIntType), true)}
@@ -283,7 +290,8 @@ func (b *builder) within(j *syntax.Join, op *joinOp) error {
 	switch w := j.Within; {
 	case w != nil:
 		op.Before, op.After = w.Before.Milliseconds(), w.After.Milliseconds()
-		if op.Grace = max(0, defaultGrace-op.Before-op.After); w.Grace != nil {
+		op.Grace = max(0, defaultGrace-op.Before-op.After)
+		if w.Grace != nil {
 			op.Grace = w.Grace.Milliseconds()
 		}
 		b.p.warnOfGrace(w.Grace != nil)
@@ -319,7 +327,8 @@ func (b *builder) joinKeys(op *joinOp, right *input, on equalities, onKey bool) 
 		rightKeys = right.keys
 	}
 	op.rightKeys, _ = b.joinColumns(op.right, rightKeys, on.right)
-	if op.leftKeys = b.keyIDs(); !onKey {
+	op.leftKeys = b.keyIDs()
+	if !onKey {
 		op.leftKeys, _ = b.joinColumns(op.left, nil, on.left)
 	}
 	// The key of a tumbling or hopping window has only its start.
@@ -349,7 +358,8 @@ func (b *builder) keyAfterJoin(op *joinOp, on equalities, onKey bool) {
 	names := b.scope.namer()
 	for i, id := range op.keys[:len(on.left)] {
 		k, before := key{id: id}, key{id: -1}
-		if b.p.columns[id].onDelete = true; onKey {
+		b.p.columns[id].onDelete = true
+		if onKey {
 			before = b.keys[i]
 		}
 		k.padded = before.padded || op.LeftOuter || op.RightOuter
@@ -361,7 +371,8 @@ func (b *builder) keyAfterJoin(op *joinOp, on equalities, onKey bool) {
 		k.forms = slices.DeleteFunc(k.forms, func(f form) bool {
 			return !f.node.Type.Equal(b.p.columns[id].Type) || slices.ContainsFunc(taken, f.matches)
 		})
-		if taken = append(taken, k.forms...); len(k.forms) == 0 {
+		taken = append(taken, k.forms...)
+		if len(k.forms) == 0 {
 			c := named{name: names.unused("ROWKEY", "ROWKEY"), id: id}
 			own, k.forms = append(own, c), []form{b.p.columnForm("", c)}
 		}
@@ -375,13 +386,15 @@ func (b *builder) keyAfterJoin(op *joinOp, on equalities, onKey bool) {
 func (b *builder) addForms(k *key, before key, sides ...form) {
 	isOwn := func(id int) bool { return slices.ContainsFunc(b.scope.own, func(c named) bool { return c.id == id }) }
 	if len(b.scope.inputs) > 2 {
-		if k.equal = slices.Clone(before.equal); !isOwn(before.id) {
+		k.equal = slices.Clone(before.equal)
+		if !isOwn(before.id) {
 			k.forms = slices.Clone(before.forms)
 		}
 	}
 	for _, side := range sides {
 		_, column := side.written.(*syntax.Column)
-		if k.equal = append(k.equal, side.node); column && !isOwn(side.node.Index) && !slices.ContainsFunc(k.forms, side.matches) {
+		k.equal = append(k.equal, side.node)
+		if column && !isOwn(side.node.Index) && !slices.ContainsFunc(k.forms, side.matches) {
 			k.forms = append(k.forms, side)
 		}
 	}

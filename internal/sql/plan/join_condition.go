@@ -72,11 +72,13 @@ func (b *builder) equality(e syntax.Expr, op *joinOp) (l, r form, err error) {
 		}
 		ids := expr.Columns(sides[i].node)
 		others := slices.DeleteFunc(slices.Clone(ids), op.isRight)
-		if isRight[i] = len(others) == 0; len(ids) == 0 || !isRight[i] && len(others) != len(ids) {
+		isRight[i] = len(others) == 0
+		if len(ids) == 0 || !isRight[i] && len(others) != len(ids) {
 			return l, r, syntax.Errorf(sides[i].written, "each side of ON must use the columns of one side of the join: "+elsewhere)
 		}
 	}
-	if l, r = sides[0], sides[1]; isRight[0] {
+	l, r = sides[0], sides[1]
+	if isRight[0] {
 		l, r = r, l
 	}
 	switch alias := b.scope.inputs[len(b.scope.inputs)-1].alias; {

@@ -23,7 +23,8 @@ func (b *builder) matchPaddedWithNothing(op *joinOp, before key, compared form) 
 	case !p.mayUseLatest() || p.continued != nil && !p.continued.ChecksPadding:
 		return
 	}
-	if p.usesLatest, p.checksPadding = true, true; !op.LeftOuter {
+	p.usesLatest, p.checksPadding = true, true
+	if !op.LeftOuter {
 		isNull := &expr.Node{Op: expr.OpIsNull, Type: types.BooleanType, Args: []*expr.Node{n}}
 		op.leftWhere = append(op.leftWhere, &expr.Node{Op: expr.OpNot, Type: types.BooleanType, Args: []*expr.Node{isNull}})
 		return
@@ -31,7 +32,10 @@ func (b *builder) matchPaddedWithNothing(op *joinOp, before key, compared form) 
 	id := op.left.define(p, syntax.Format(compared.written), n, false)
 	if op.Kind != StreamStream {
 		op.leftCompared, op.rightCompared = []int{id}, []int{op.rightKeys[0]}
-	} else if op.leftKeys[0] = id; !op.RightOuter {
-		op.keys[0] = id // the result's key passes the join as an ordinary column
+	} else {
+		op.leftKeys[0] = id
+		if !op.RightOuter {
+			op.keys[0] = id // the result's key passes the join as an ordinary column
+		}
 	}
 }

@@ -38,7 +38,9 @@ func (b *builder) joinSymmetric(j *syntax.Join, op *joinOp, right *input, on equ
 	}
 	rightRow := flow{keys: slices.Clone(right.keys)}
 	if op.LeftOuter && op.RightOuter { // tells an unmatched left row from an unmatched right one if both keys are NULL
-		rightRow.keys = append(rightRow.keys, key{id: op.right.define(p, "has right row", expr.Constant(types.BoolValue(true), types.BooleanType), true)})
+		rightRow.keys = append(rightRow.keys, key{
+			id: op.right.define(p, "has right row", expr.Constant(types.BoolValue(true), types.BooleanType), true),
+		})
 	}
 	s.leftOwn, s.rightOwn = b.keyIDs(), rightRow.keyIDs()
 	switch {

@@ -125,7 +125,8 @@ func describe(t *testing.T, r *Result) string {
 		}
 		add(true, r.Plan.Explain())
 	} else if d := r.Relation; d != nil {
-		add(true, d.Kind(), d.Name, "key", explainFormat(d.KeyFormat, d.fields(PartKey)), "value", explainFormat(d.ValueFormat, d.fields(PartValue)))
+		add(true, d.Kind(), d.Name, "key", explainFormat(d.KeyFormat, d.fields(PartKey)),
+			"value", explainFormat(d.ValueFormat, d.fields(PartValue)))
 	}
 	if r.Insert != nil {
 		key, value, at, err := r.Insert.Evaluate(&function.Context{Arena: new(types.Arena), Now: 1000})

@@ -33,7 +33,8 @@ func CheckProperty(name, value string) error { return new(properties).set(name, 
 
 // PropertyName returns the name under which SHOW PROPERTIES lists a property that has several.
 func PropertyName(name string) string {
-	switch name = strings.TrimPrefix(strings.ToLower(name), "ksql.streams."); name {
+	name = strings.TrimPrefix(strings.ToLower(name), "ksql.streams.")
+	switch name {
 	case "consumer.auto.offset.reset":
 		return "auto.offset.reset"
 	case "statestore.cache.max.bytes":
@@ -81,7 +82,8 @@ func (p *properties) set(name, value string) (err error) {
 	var n int
 	switch PropertyName(name) {
 	case "auto.offset.reset":
-		if p.offsetReset = strings.ToLower(value); p.offsetReset != "earliest" && p.offsetReset != "latest" {
+		p.offsetReset = strings.ToLower(value)
+		if p.offsetReset != "earliest" && p.offsetReset != "latest" {
 			err = errors.New("write 'earliest' or 'latest'")
 		}
 	case "cache.max.bytes.buffering":
@@ -109,7 +111,8 @@ func (p *properties) set(name, value string) (err error) {
 		p.TableFirst, err = parseBool(value)
 		p.tableFirstSet = true
 	case SemanticsProperty:
-		if p.legacy = strings.EqualFold(value, LegacySemantics); !p.legacy && !strings.EqualFold(value, "standard") {
+		p.legacy = strings.EqualFold(value, LegacySemantics)
+		if !p.legacy && !strings.EqualFold(value, "standard") {
 			err = errors.New("write 'standard' or 'legacy'")
 		}
 	default:

@@ -83,7 +83,8 @@ func (b *builder) qualify(condition *expr.Node) error {
 	if limit < 1 || limit > maxRank {
 		return syntax.Errorf(at, "QUALIFY must keep from 1 to %d rows of each key: write ROW_NUMBER() OVER (...) <= n", maxRank)
 	}
-	if p.settle(&b.flow); b.changing() {
+	p.settle(&b.flow)
+	if b.changing() {
 		return syntax.Errorf(at, "QUALIFY ranks rows that never change, but these are a table's: read a stream, or windows with EMIT FINAL")
 	}
 	r.input.input, r.limit = b.op, int(limit)

@@ -70,7 +70,8 @@ func (p *planner) chooseRebuild(s *syntax.Create, old *Relation) error {
 	if err != nil {
 		return err
 	}
-	if p.rebuilds = w.rebuild; !w.has("REBUILD") && s.Table && old != nil && old.Derived {
+	p.rebuilds = w.rebuild
+	if !w.has("REBUILD") && s.Table && old != nil && old.Derived {
 		p.rebuilds = p.mayUseLatest() && readsOnly(s.Query, p.capturedTables())
 	}
 	switch at := w.at("REBUILD"); {
@@ -153,7 +154,8 @@ func (p *Plan) reconcile() {
 // keepsKeyBytes reports whether a table's keys are encoded as before. Only JSON gives an INTEGER and a BIGINT the same bytes.
 func keepsKeyBytes(old, r *Relation) bool {
 	return slices.EqualFunc(old.fields(PartKey), r.fields(PartKey), func(was, is types.Field) bool {
-		return was.Name == is.Name && (was.Type.Equal(is.Type) || r.KeyFormat.Name == format.JSON && was.Type.Kind == types.Int && is.Type.Kind == types.BigInt)
+		return was.Name == is.Name &&
+			(was.Type.Equal(is.Type) || r.KeyFormat.Name == format.JSON && was.Type.Kind == types.Int && is.Type.Kind == types.BigInt)
 	})
 }
 
@@ -173,7 +175,8 @@ func lastingChange(old, r *Relation) string {
 // checkRebuild checks the rebuild of old as r.
 func (p *planner) checkRebuild(s *syntax.Create, old, r *Relation) error {
 	if changed := lastingChange(old, r); changed != "" {
-		return syntax.Errorf(s.Name, "a rebuild cannot change %s: drop the %s %s and create it again", changed, old.Kind(), syntax.FormatName(r.Name))
+		return syntax.Errorf(s.Name, "a rebuild cannot change %s: drop the %s %s and create it again",
+			changed, old.Kind(), syntax.FormatName(r.Name))
 	}
 	for _, q := range p.catalog.Queries() {
 		if q.fills(r.Name) {

@@ -177,7 +177,8 @@ func (s *scope) has(name string) bool {
 func (s *scope) input(at syntax.Node, name string) (*input, error) {
 	var aliases []string
 	for _, in := range s.inputs {
-		if aliases = append(aliases, in.alias); in.alias == name {
+		aliases = append(aliases, in.alias)
+		if in.alias == name {
 			return in, nil
 		}
 	}

@@ -232,7 +232,8 @@ func (b *builder) finish(orderBy []syntax.Order) (*selection, error) {
 		return nil, err
 	}
 	b.op = compute
-	if s.flow = b.flow; q.Distinct {
+	s.flow = b.flow
+	if q.Distinct {
 		if p.mode != History {
 			return nil, syntax.Errorf(q, "DISTINCT is for queries without EMIT; to drop repeats from a stream, write QUALIFY ROW_NUMBER() OVER (PARTITION BY ...) = 1")
 		}

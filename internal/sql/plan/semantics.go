@@ -59,7 +59,8 @@ func (p *Plan) defects() (all []string) {
 // same text. It reads the latest schemas of Avro sources.
 func (p *Plan) Caveats(catalog Catalog) (all []string) {
 	if defects := p.defects(); p.Legacy() && defects != nil {
-		all = append(all, "The query has legacy semantics: "+strings.Join(defects, "; ")+". For standard SQL's results, drop it and create it again"+p.DropHint()+".")
+		all = append(all, "The query has legacy semantics: "+strings.Join(defects, "; ")+
+			". For standard SQL's results, drop it and create it again"+p.DropHint()+".")
 	}
 	for _, s := range p.Sources() {
 		switch key, value, err := s.evolutions(catalog); {
@@ -75,7 +76,8 @@ func (p *Plan) Caveats(catalog Catalog) (all []string) {
 
 // evolutions returns the defaults and aliases that the source's schemas have now.
 func (s *Source) evolutions(catalog Catalog) (key, value *format.Evolution, err error) {
-	if key, err = evolutionOf(catalog, s.Topic, s.KeyFormat, s.KeyColumns); err == nil {
+	key, err = evolutionOf(catalog, s.Topic, s.KeyFormat, s.KeyColumns)
+	if err == nil {
 		value, err = evolutionOf(catalog, s.Topic, s.ValueFormat, s.ValueColumns)
 	}
 	return key, value, err
@@ -103,7 +105,8 @@ func evolutionOf(catalog Catalog, topic string, spec format.Spec, columns []type
 func (p *planner) inheritSemantics(s *syntax.Create) {
 	for _, q := range p.catalog.Queries() {
 		if old := q.Plan; !q.Insert && old.Sink.Relation == s.Name.Text && len(old.Stages) > 1 {
-			if p.continued = old; !old.Legacy() || old.defects() != nil {
+			p.continued = old
+			if !old.Legacy() || old.defects() != nil {
 				p.props.legacy = old.Legacy()
 			}
 		}

@@ -113,7 +113,8 @@ func sinkTimestamp(r *Relation, keys, bounds int) *Timestamp {
 // inheritFormats gives a sink the formats of WITH, or else those of its leftmost source.
 func (p *planner) inheritFormats(r *Relation, s *selection, w *with, partitioned bool) error {
 	inherit := func(given, source format.Spec) format.Spec {
-		if given.Name = cmp.Or(given.Name, source.Name); given.Name == source.Name {
+		given.Name = cmp.Or(given.Name, source.Name)
+		if given.Name == source.Name {
 			given.Delimiter, given.Nullable = cmp.Or(given.Delimiter, source.Delimiter), cmp.Or(given.Nullable, source.Nullable)
 		}
 		return given

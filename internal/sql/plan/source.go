@@ -141,7 +141,13 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 	}
 	ids = append(ids, without(need, slices.Concat(ids, s.superseded, s.until))...)
 	sender := s.read(p, union(ids, declared)).send(ids, Exchange{Keys: len(keys)})
-	latest := &Latest{Keys: len(keys), Derived: s.relation.Derived, Previous: previous, Superseded: len(s.superseded) > 0, Corrections: len(s.until) > 0}
+	latest := &Latest{
+		Keys:        len(keys),
+		Derived:     s.relation.Derived,
+		Previous:    previous,
+		Superseded:  len(s.superseded) > 0,
+		Corrections: len(s.until) > 0,
+	}
 	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: latest}, slices.Concat(ids, s.superseded, s.until))
 }
 
@@ -152,7 +158,8 @@ func (s *sourceOp) read(p *planner, need []int) *pipe {
 		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Placement: r.Placement, Undeclared: r.undeclared,
 		Earliest: r.Table || p.props.offsetReset == "earliest" || p.mode == History,
 	}
-	if need = union(need); r.Timestamp != nil {
+	need = union(need)
+	if r.Timestamp != nil {
 		id := s.first + r.Timestamp.Column
 		need = union(need, []int{id})
 		source.Timestamp = &Timestamp{Column: slices.Index(need, id), Format: r.Timestamp.Format}

@@ -179,7 +179,8 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 		return nil, err
 	}
 	p := &planner{catalog: catalog, props: props, mode: Persistent}
-	if err = p.statement(s, text); p.widened && (err != nil || p.mode == Persistent || p.mixesIntegers) {
+	err = p.statement(s, text)
+	if p.widened && (err != nil || p.mode == Persistent || p.mixesIntegers) {
 		// Wide sums must neither make a statement invalid nor change its sink's schema.
 		narrow := &planner{catalog: catalog, props: props, mode: Persistent, narrowSums: true}
 		if narrow.statement(s, text) == nil && (err != nil || p.yieldsTo(narrow)) {

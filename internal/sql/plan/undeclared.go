@@ -42,7 +42,8 @@ type sample struct {
 type textCount struct{ all, binary int }
 
 func (c *textCount) add(data []byte) {
-	if c.all++; !utf8.Valid(data) {
+	c.all++
+	if !utf8.Valid(data) {
 		c.binary++
 	}
 }
@@ -122,7 +123,8 @@ func (p *planner) addValueColumns(r *Relation, s *sample) (err error) {
 	}
 	switch {
 	case len(in.Columns) == 0:
-		if r.ValueFormat, in = (format.Spec{Name: format.JSON}), s.json.Infer(); len(in.Columns) == 0 || s.values.binary > s.values.all/2 {
+		r.ValueFormat, in = format.Spec{Name: format.JSON}, s.json.Infer()
+		if len(in.Columns) == 0 || s.values.binary > s.values.all/2 {
 			u.raw.Type = s.values.typ()
 		}
 	case r.ValueFormat.Name == format.JSONSR: // a JSON schema may allow further fields

@@ -38,18 +38,25 @@ func (p *planner) unionAll(q *syntax.Query) (*selection, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.settle(&s.flow); s.changing() {
+		p.settle(&s.flow)
+		if s.changing() {
 			return nil, syntax.Errorf(part, "UNION ALL combines streams, but this SELECT gives a table")
 		}
-		if parts = append(parts, s); len(s.outputs) != len(parts[0].outputs) {
-			return nil, syntax.Errorf(part, "this SELECT has %d columns, but the first has %d: select the same number", len(s.outputs), len(parts[0].outputs))
+		parts = append(parts, s)
+		if len(s.outputs) != len(parts[0].outputs) {
+			return nil, syntax.Errorf(part, "this SELECT has %d columns, but the first has %d: select the same number",
+				len(s.outputs), len(parts[0].outputs))
 		}
 		for i, o := range s.outputs {
 			t := p.columns[o.id].Type
 			if len(parts) == 1 {
 				common = append(common, t)
-			} else if common[i] = function.CommonType(common[i], t); common[i] == nil {
-				return nil, syntax.Errorf(o, "this column is %s, which does not fit the column %s of the first SELECT: CAST it", t, syntax.FormatName(parts[0].outputs[i].name))
+			} else {
+				common[i] = function.CommonType(common[i], t)
+				if common[i] == nil {
+					return nil, syntax.Errorf(o, "this column is %s, which does not fit the column %s of the first SELECT: CAST it",
+						t, syntax.FormatName(parts[0].outputs[i].name))
+				}
 			}
 		}
 	}
@@ -65,11 +72,15 @@ func (p *planner) unionAll(q *syntax.Query) (*selection, error) {
 		}
 		u.inputs, u.columns = append(u.inputs, compute), append(u.columns, ids)
 	}
-	result := &selection{flow: flow{op: u, keyFormat: first.keyFormat, valueFormat: first.valueFormat, topic: first.topic}, outputs: first.outputs}
+	result := &selection{
+		flow:    flow{op: u, keyFormat: first.keyFormat, valueFormat: first.valueFormat, topic: first.topic},
+		outputs: first.outputs,
+	}
 	result.setWindow("", 0, nil)
 	for i, o := range result.outputs {
 		id := p.newColumn(o.name, common[i], o.key >= 0)
-		if u.ids, result.outputs[i].id = append(u.ids, id), id; o.key >= 0 {
+		u.ids, result.outputs[i].id = append(u.ids, id), id
+		if o.key >= 0 {
 			result.outputs[i].key = len(result.keys)
 			result.keys = append(result.keys, key{id: id})
 		}

@@ -56,7 +56,8 @@ func (t *useTracker) pass(step *Step) {
 	case step.Project != nil:
 		next := make([]*Use, len(step.Project.Exprs))
 		for i, n := range step.Project.Exprs {
-			if next[i] = t.originOf(n); next[i] == nil {
+			next[i] = t.originOf(n)
+			if next[i] == nil {
 				n.Walk(t.visit)
 			}
 		}

@@ -104,7 +104,8 @@ func (w *with) set(name, text string) (err error) {
 	case "REPLICAS":
 		w.replicas, err = parsePositive(text)
 	case "RETENTION_MS":
-		if w.retention, err = strconv.ParseInt(text, 10, 64); err != nil || w.retention < -1 {
+		w.retention, err = strconv.ParseInt(text, 10, 64)
+		if err != nil || w.retention < -1 {
 			err = errors.New("write a number of milliseconds, or -1 for no limit")
 		}
 	case "FORMAT":
@@ -136,7 +137,8 @@ func (w *with) set(name, text string) (err error) {
 	case "ACCEPT_LOSS":
 		w.acceptLoss, err = parseBool(text)
 	case "ON_ERROR":
-		if w.failOnError = strings.EqualFold(text, "fail"); !w.failOnError && !strings.EqualFold(text, "skip") {
+		w.failOnError = strings.EqualFold(text, "fail")
+		if !w.failOnError && !strings.EqualFold(text, "skip") {
 			err = errors.New("write 'skip' or 'fail'")
 		}
 	case "QUERY_ID":
@@ -167,7 +169,8 @@ func setOption(s *format.Spec, option, text string) (err error) {
 	case "PROTOBUF_NULLABLE_REPRESENTATION":
 		s.Nullable = format.Nullable(strings.ToUpper(text))
 	default:
-		if s.FullName = strings.TrimSpace(text); s.FullName == "" {
+		s.FullName = strings.TrimSpace(text)
+		if s.FullName == "" {
 			err = errors.New("write a name such as 'com.example.Order'")
 		}
 	}
@@ -210,7 +213,8 @@ func (w *with) timestampOf(r *Relation) (*Timestamp, error) {
 	case kind != types.String && kind != types.BigInt && kind != types.Timestamp:
 		return nil, syntax.Errorf(at, "the timestamp column %s is %s, but must be BIGINT, TIMESTAMP or STRING", syntax.FormatName(name), kind)
 	case kind != types.String && w.pattern != "":
-		return nil, syntax.Errorf(w.at("TIMESTAMP_FORMAT"), "TIMESTAMP_FORMAT is for a STRING, but %s is %s: remove it", syntax.FormatName(name), kind)
+		return nil, syntax.Errorf(w.at("TIMESTAMP_FORMAT"), "TIMESTAMP_FORMAT is for a STRING, but %s is %s: remove it",
+			syntax.FormatName(name), kind)
 	}
 	return &Timestamp{Column: i, Format: w.pattern}, nil
 }

@@ -125,7 +125,8 @@ func (c *Copy) Apply(offset int64, key, value []byte) {
 	} else {
 		e = t.overwrite(slot, e, value)
 	}
-	if e[0] &^= flagDeleted; value == nil {
+	e[0] &^= flagDeleted
+	if value == nil {
 		e[0] |= flagDeleted
 	}
 }
@@ -201,7 +202,8 @@ func (c *Copy) expiryWrites() (writes []Write, expiry map[int]int64, err error) 
 		if len(old) == timeBytes { // ranges that overlap would slow every read down
 			from = ReadTime(old)
 		}
-		if expiry[number] = to; from < to {
+		expiry[number] = to
+		if from < to {
 			writes = append(writes, Write{Key: c.key(bucketPrefix(number, from)), End: c.key(bucketPrefix(number, to))})
 		}
 	}

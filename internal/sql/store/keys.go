@@ -29,7 +29,8 @@ func splitKey(logged []byte) (kind, number int, time int64, key []byte) {
 		return -1, 0, 0, nil
 	}
 	number = int(logged[0]) % Spaces
-	switch kind = int(logged[0]) - number; {
+	kind = int(logged[0]) - number
+	switch {
 	case kind == kindSpace, kind == kindExpiry && len(logged) == 1:
 		return kind, number, 0, logged[1:]
 	case kind == kindBucket && len(logged) > timeBytes:

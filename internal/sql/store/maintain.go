@@ -55,7 +55,8 @@ func (s *State) reclaim() (more bool) {
 			s.fail(fmt.Errorf("%w: one task holds too many keys in memory; give the query more partitions", ErrMemory))
 		}
 		space.recount()
-		if space.touched = space.wasteful(); space.touched {
+		space.touched = space.wasteful()
+		if space.touched {
 			waiting = append(waiting, space)
 		}
 	}
@@ -73,7 +74,8 @@ func (s *State) evict() (more bool) {
 			return true
 		}
 		space, passed := s.all[s.hand], spaceOverhead
-		if s.handChunks = min(s.handChunks, len(space.chunks)); s.handChunks == 0 {
+		s.handChunks = min(s.handChunks, len(space.chunks))
+		if s.handChunks == 0 {
 			s.hand = (s.hand + 1) % len(s.all)
 			s.handChunks = len(s.all[s.hand].chunks)
 			s.fruitless += passed
@@ -81,7 +83,8 @@ func (s *State) evict() (more bool) {
 			before := space.count
 			passed = space.recycle(space.evictOrKeep)
 			s.handChunks--
-			if s.fruitless += passed; space.count < before {
+			s.fruitless += passed
+			if space.count < before {
 				s.fruitless = 0
 			}
 			space.recount()
@@ -112,7 +115,8 @@ func (s *Space) noteEvicted(key []byte) {
 // short. After the last page, a key that is in neither does not exist.
 func (s *State) loadPage() {
 	var p page
-	if s.fail(p.read(s.copy, s.loadFrom, []byte{kindExpiry}, maxPage)); s.err != nil {
+	s.fail(p.read(s.copy, s.loadFrom, []byte{kindExpiry}, maxPage))
+	if s.err != nil {
 		return
 	}
 	short := s.overShare()

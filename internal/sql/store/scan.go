@@ -142,7 +142,8 @@ func (c *copyCursor) seek(from []byte) (key, value []byte, found bool) {
 	s := c.space
 	for {
 		for ; c.next < len(c.entries); c.next++ {
-			if key, value = c.at(c.next); bytes.Compare(key[len(s.prefix):], from) >= 0 {
+			key, value = c.at(c.next)
+			if bytes.Compare(key[len(s.prefix):], from) >= 0 {
 				return key[len(s.prefix):], value, true
 			}
 		}

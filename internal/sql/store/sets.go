@@ -71,7 +71,8 @@ func (s *Sets) Get(owner, member []byte) (value []byte, found bool) {
 
 // At returns the member at a position and its value, which are valid until the set changes.
 func (s *Sets) At(owner []byte, position int) (member, value []byte, found bool) {
-	if member, found = s.space.Get(s.positionKey(owner, position)); found {
+	member, found = s.space.Get(s.positionKey(owner, position))
+	if found {
 		value, found = s.Get(owner, member)
 	}
 	return member, value, found

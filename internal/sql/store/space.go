@@ -36,11 +36,13 @@ const spaceOverhead = 320
 func (s *Space) Get(key []byte) (value []byte, found bool) {
 	hash := s.hash(key)
 	slot, e := s.find(key, hash)
-	if s.found = slot; e == nil {
+	s.found = slot
+	if e == nil {
 		if !s.mayBeInCopy(key) {
 			return nil, false
 		}
-		if e = s.load(key, hash); e == nil {
+		e = s.load(key, hash)
+		if e == nil {
 			return nil, false
 		}
 	}
@@ -133,7 +135,8 @@ func (s *Space) load(key []byte, hash uint64) entry {
 	}
 	st.key = append(append(st.key[:0], s.prefix...), key...)
 	value, found, err := st.copy.Get(st.key)
-	if st.fail(err); !found {
+	st.fail(err)
+	if !found {
 		return nil
 	}
 	return s.adopt(key, value, hash)
@@ -153,7 +156,8 @@ func (s *Space) adopt(key, value []byte, hash uint64) entry {
 // keep moves an entry out of a chunk that is being recycled.
 func (s *Space) keep(slot int, e entry, _ uint64) {
 	n := e.valueLen()
-	if e = s.move(slot, e, e.value(), min(e.room(), n+n/4+2)); e.has(flagDirty) {
+	e = s.move(slot, e, e.value(), min(e.room(), n+n/4+2))
+	if e.has(flagDirty) {
 		s.dirty[e.stamp()] = s.refAt(slot)
 	}
 }

@@ -76,7 +76,8 @@ func newTask(t testing.TB, memory *store.Memory) *task {
 // commit commits, flushes and maintains, and returns the records.
 func (k *task) commit() (records []string, trim int64) {
 	c := must(k.Commit(func(key, value []byte) {
-		if records = append(records, fmt.Sprintf("%x=%x", key, value)); value == nil {
+		records = append(records, fmt.Sprintf("%x=%x", key, value))
+		if value == nil {
 			records[len(records)-1] += "tombstone"
 		}
 		k.copy.Apply(k.end, key, value)
@@ -133,8 +134,10 @@ func TestStateLargerThanMemory(t *testing.T) {
 	memory := store.NewMemory(limit)
 	k, value := newTask(t, memory), make([]byte, 100)
 	for i := range keys {
-		if k.Space(0).Put(name(i), value); i%500 == 499 {
-			if k.commit(); memory.Used() > limit {
+		k.Space(0).Put(name(i), value)
+		if i%500 == 499 {
+			k.commit()
+			if memory.Used() > limit {
 				t.Fatalf("%d bytes are in use after %d keys", memory.Used(), i)
 			}
 		}
@@ -169,7 +172,8 @@ func TestOnlyStoredEntriesAreEvicted(t *testing.T) {
 	if !k.Full() {
 		t.Error("a State with nothing to evict is not full")
 	}
-	if k.commit(); k.Full() || memory.Used() > memory.Limit() {
+	k.commit()
+	if k.Full() || memory.Used() > memory.Limit() {
 		t.Errorf("after the flush, Full is %v and %d bytes are in use", k.Full(), memory.Used())
 	}
 }
@@ -181,7 +185,8 @@ func TestSpaceIsReclaimed(t *testing.T) {
 		k.Space(0).Get(name(i))
 		k.Space(0).Put(name(i), name(i))
 		k.Space(0).Delete(name(i - 100))
-		if k.Space(1).Put(nil, make([]byte, i%1000)); i%100 == 0 {
+		k.Space(1).Put(nil, make([]byte, i%1000))
+		if i%100 == 0 {
 			k.commit()
 		}
 	}
@@ -202,7 +207,8 @@ func TestClientStateFailsAtItsShare(t *testing.T) {
 	if !errors.Is(err, store.ErrMemory) || !strings.Contains(err.Error(), "sql.memory") || memory.Used() > memory.Limit() {
 		t.Errorf("got %v with %d bytes in use", err, memory.Used())
 	}
-	if s.Close(); memory.Used() != 0 {
+	s.Close()
+	if memory.Used() != 0 {
 		t.Errorf("%d bytes are in use after Close", memory.Used())
 	}
 }
@@ -270,7 +276,8 @@ func TestTableCopies(t *testing.T) {
 		for i, key := range []string{"b2", "\x80", "a", "b1", "c", "b3"} {
 			c.Apply(int64(i), []byte(key), []byte("8 bytes."))
 		}
-		if c.Apply(6, []byte("b3"), nil); c.Due(9_999) || !c.Due(10_000) {
+		c.Apply(6, []byte("b3"), nil)
+		if c.Due(9_999) || !c.Due(10_000) {
 			t.Error("the Copy is not due after 10 s exactly")
 		}
 		c.Flush(0)

@@ -133,7 +133,8 @@ func (t *table) entryIn(slot int, key []byte) entry {
 
 // insert adds a key that the table does not have, without flags and with stamp 0.
 func (t *table) insert(key, value []byte, hash uint64) (int, entry) {
-	if t.count++; t.count > len(t.slots)/4*3 {
+	t.count++
+	if t.count > len(t.slots)/4*3 {
 		t.resize(2 * len(t.slots))
 	}
 	r, e := t.allocate(key, value, len(value)+2) // a counter can gain two bytes in place
@@ -216,7 +217,8 @@ func (t *table) remove(slot int, e entry) {
 		}
 	}
 	t.slots[slot] = 0
-	if t.count--; t.count < len(t.slots)/8 && len(t.slots) > minSlots {
+	t.count--
+	if t.count < len(t.slots)/8 && len(t.slots) > minSlots {
 		t.resize(len(t.slots) / 2)
 	}
 }

@@ -67,7 +67,8 @@ func (w *printer) statement(s Statement) {
 	case *DescribeConnector:
 		w.write("DESCRIBE CONNECTOR ", objectName(s.Name))
 	case *Explain:
-		if w.write("EXPLAIN "); s.Statement != nil {
+		w.write("EXPLAIN ")
+		if s.Statement != nil {
 			w.statement(s.Statement)
 		} else {
 			w.write(objectName(s.ID))
@@ -97,7 +98,8 @@ func (w *printer) definition(s Statement) {
 		w.write("CREATE ", when(s.OrReplace, "OR REPLACE "), when(s.Source, "SOURCE "), relationWord(s.Table))
 		w.write(when(s.IfNotExists, "IF NOT EXISTS "), objectName(s.Name))
 		w.columnDefs(s.Columns)
-		if w.with(s.With); s.Query != nil {
+		w.with(s.With)
+		if s.Query != nil {
 			w.write(" AS ")
 			w.query(s.Query)
 		} else if s.From != nil {
@@ -117,7 +119,8 @@ func (w *printer) definition(s Statement) {
 	case *DropType:
 		w.write("DROP TYPE ", when(s.IfExists, "IF EXISTS "), objectName(s.Name))
 	case *CreateConnector:
-		w.write("CREATE ", when(s.Sink, "SINK"), when(!s.Sink, "SOURCE"), " CONNECTOR ", when(s.IfNotExists, "IF NOT EXISTS "), objectName(s.Name))
+		w.write("CREATE ", when(s.Sink, "SINK"), when(!s.Sink, "SOURCE"),
+			" CONNECTOR ", when(s.IfNotExists, "IF NOT EXISTS "), objectName(s.Name))
 		w.with(s.With)
 	case *DropConnector:
 		w.write("DROP CONNECTOR ", when(s.IfExists, "IF EXISTS "), objectName(s.Name))
@@ -159,7 +162,12 @@ func (w *printer) columnDefs(columns []ColumnDef) {
 }
 
 func (w *printer) columnDef(_ int, c ColumnDef) {
-	roles := [...]string{KeyColumn: " KEY", PrimaryKeyColumn: " PRIMARY KEY", HeadersColumn: " HEADERS", HeaderColumn: " HEADER(" + QuoteString(c.Header) + ")"}
+	roles := [...]string{
+		KeyColumn:        " KEY",
+		PrimaryKeyColumn: " PRIMARY KEY",
+		HeadersColumn:    " HEADERS",
+		HeaderColumn:     " HEADER(" + QuoteString(c.Header) + ")",
+	}
 	w.write(FormatName(c.Name.Text), " ", Format(c.Type), roles[c.Role])
 }
 
@@ -237,7 +245,8 @@ func (w *printer) source(s Source) {
 func (w *printer) join(j Join) {
 	kinds := [...]string{InnerJoin: " INNER", LeftJoin: " LEFT OUTER", RightJoin: " RIGHT OUTER", FullJoin: " FULL OUTER"}
 	w.write(kinds[j.Kind], " JOIN ")
-	if w.source(j.Source); j.Within != nil {
+	w.source(j.Source)
+	if j.Within != nil {
 		if before, after := FormatDuration(j.Within.Before), FormatDuration(j.Within.After); before == after {
 			w.write(" WITHIN ", before)
 		} else {

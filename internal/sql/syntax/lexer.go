@@ -65,7 +65,8 @@ func failAt(at Node, format string, args ...any) {
 // after returns the position that follows text, which starts at p.
 func (p Pos) after(text string) Pos {
 	for _, r := range text {
-		if p.Column++; r == '\n' {
+		p.Column++
+		if r == '\n' {
 			p = Pos{Line: p.Line + 1, Column: 1}
 		}
 	}
@@ -91,7 +92,8 @@ func blankLength(s string) (n int) {
 				break
 			}
 			var closed bool
-			if size, closed = enclosedLength(s[n:]); size == 0 || !closed {
+			size, closed = enclosedLength(s[n:])
+			if size == 0 || !closed {
 				break
 			}
 		}
@@ -119,7 +121,8 @@ func enclosedLength(s string) (n int, closed bool) {
 	}
 	for n = 1; n < len(s); n++ {
 		if s[n] == s[0] {
-			if n++; n == len(s) || s[n] != s[0] {
+			n++
+			if n == len(s) || s[n] != s[0] {
 				return n, true
 			}
 		}

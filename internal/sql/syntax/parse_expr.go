@@ -49,14 +49,16 @@ func (p *parser) expr() Expr { return p.exprFrom(orLevel) }
 // exprFrom parses an expression whose operators bind at least as tightly as level.
 func (p *parser) exprFrom(level precedence) Expr {
 	// A level of the tree takes two levels here if it is in parentheses.
-	if p.depth++; p.depth > 2*MaxDepth+1 {
+	p.depth++
+	if p.depth > 2*MaxDepth+1 {
 		failTooDeep(p.token)
 	}
 	e := p.prefix()
 	for p.token.is(p.token.text) && operatorLevel(p.token.text) >= level && (!p.is("->") || !p.peek().is("*")) {
 		e = p.operator(e)
 	}
-	if p.depth--; p.depth == 0 {
+	p.depth--
+	if p.depth == 0 {
 		checkDepth(e, MaxDepth) // a chain such as a + b + c deepens the tree without recursion
 	}
 	return e
@@ -122,7 +124,8 @@ func (p *parser) predicate(at Pos, x Expr, word string, not bool) Expr {
 	}
 	e := &Like{Pos: at, X: x, Not: not, Pattern: p.exprFrom(concatLevel)}
 	if p.accept("ESCAPE") {
-		if e.Escape = p.stringValue("the escape character"); utf8.RuneCountInString(e.Escape) != 1 {
+		e.Escape = p.stringValue("the escape character")
+		if utf8.RuneCountInString(e.Escape) != 1 {
 			failAt(p.previous, "ESCAPE takes exactly one character")
 		}
 	}
@@ -274,8 +277,10 @@ func (p *parser) call(name Name) Expr {
 	if e.Name == "EXTRACT" && p.peek().is("FROM") {
 		failAt(name, "there is no EXTRACT; write CAST(FORMAT_TIMESTAMP(time, 'yyyy') AS INT) with the field's pattern, or UNIX_TIMESTAMP(time) for milliseconds since 1970")
 	}
-	if e.Star = p.acceptPhrase("*", ")"); !e.Star {
-		if e.Distinct = p.accept("DISTINCT"); e.Distinct && p.is(")") {
+	e.Star = p.acceptPhrase("*", ")")
+	if !e.Star {
+		e.Distinct = p.accept("DISTINCT")
+		if e.Distinct && p.is(")") {
 			p.unexpected("an expression")
 		}
 		p.listUntil(")", func() { e.Args = append(e.Args, p.argument()) })

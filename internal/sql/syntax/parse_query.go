@@ -15,7 +15,8 @@ func (p *parser) query() *Query {
 		q.OrderBy = list(p, p.order)
 	}
 	if p.accept("EMIT") {
-		if q.Emit = EmitChanges; p.oneOf("CHANGES", "FINAL") == "FINAL" {
+		q.Emit = EmitChanges
+		if p.oneOf("CHANGES", "FINAL") == "FINAL" {
 			q.Emit = EmitFinal
 		}
 	}
@@ -37,7 +38,8 @@ func (p *parser) selectClauses() *Query {
 	q.Distinct = p.accept("DISTINCT")
 	q.Items = list(p, p.item)
 	p.expect("FROM")
-	if q.From = p.source(); p.is(",") {
+	q.From = p.source()
+	if p.is(",") {
 		failAt(p.token, "FROM takes one source; add others with JOIN ... ON")
 	}
 	for join, ok := p.join(); ok; join, ok = p.join() {
@@ -76,7 +78,8 @@ func (p *parser) item() Item {
 		p.expect(".", "*")
 	default:
 		item.Expr = p.expr()
-		if item.Star = p.acceptPair("->", "*"); !item.Star {
+		item.Star = p.acceptPair("->", "*")
+		if !item.Star {
 			item.Alias = p.alias()
 		}
 	}
@@ -109,7 +112,8 @@ func (p *parser) atClause() bool {
 
 func (p *parser) source() Source {
 	s := Source{Pos: p.token.Pos}
-	if p.sources++; p.sources > maxSources {
+	p.sources++
+	if p.sources > maxSources {
 		failAt(s, "the statement reads more than %d sources; split it into several queries", maxSources)
 	}
 	switch {
@@ -143,7 +147,8 @@ func (p *parser) join() (j Join, ok bool) {
 		p.accept("OUTER")
 	}
 	p.expect("JOIN")
-	if j.Source = p.source(); p.is("WITHIN") {
+	j.Source = p.source()
+	if p.is("WITHIN") {
 		j.Within = p.within()
 	}
 	p.expect("ON")
@@ -182,10 +187,12 @@ func (p *parser) window() *Window {
 		p.advance() // a window may have a name, to which nothing can refer
 	}
 	w.Kind = Tumbling + WindowKind(slices.Index(windowWords[:], p.oneOf(windowWords[:]...)))
-	if p.expect("("); w.Kind != Session {
+	p.expect("(")
+	if w.Kind != Session {
 		p.expect("SIZE")
 	}
-	if w.Size = p.duration(); w.Kind == Hopping {
+	w.Size = p.duration()
+	if w.Kind == Hopping {
 		if !p.accept(",") {
 			p.unexpected(`", ADVANCE BY" and a duration`)
 		}

@@ -28,7 +28,8 @@ func (p *parser) statement() Statement {
 		p.expected = strings.Fields(statementWords)
 		p.unexpected("a statement such as SELECT, CREATE, INSERT or SHOW")
 	}
-	switch p.advance(); t.text {
+	p.advance()
+	switch t.text {
 	case "CREATE":
 		return p.create(t.Pos)
 	case "INSERT":
@@ -138,19 +139,22 @@ func (p *parser) create(at Pos) Statement {
 // fromConnector parses the end of a captured table's statement, which WITH may also follow.
 func (p *parser) fromConnector(s *Create) {
 	at := p.advance()
-	if p.expect("CONNECTOR"); !s.Table || s.Source {
+	p.expect("CONNECTOR")
+	if !s.Table || s.Source {
 		failAt(at, "only a table can be captured, and it is read-only anyway; write CREATE TABLE")
 	}
 	s.From = &FromConnector{Pos: at.Pos, Connector: p.name("the name of a connector")}
 	p.expect("TABLE")
-	if s.From.Table = p.stringValue("the table's schema and name"); s.With == nil {
+	s.From.Table = p.stringValue("the table's schema and name")
+	if s.With == nil {
 		s.With = p.with(false)
 	}
 }
 
 func (p *parser) createConnector(at Pos, sink bool) Statement {
 	s := &CreateConnector{Pos: at, Sink: sink, IfNotExists: p.ifNotExists(), Name: p.name("the name of the connector")}
-	if s.With = p.with(true); s.With == nil {
+	s.With = p.with(true)
+	if s.With == nil {
 		p.unexpected("WITH")
 	}
 	return s
@@ -205,7 +209,8 @@ func (p *parser) with(keepCase bool) []Property {
 		}
 		seen[property.Name] = true
 		p.expect("=")
-		if property.Value = p.literal(); property.Value == nil {
+		property.Value = p.literal()
+		if property.Value == nil {
 			p.unexpected("a number, TRUE, FALSE or a string in single quotes")
 		}
 		return property
@@ -326,7 +331,8 @@ func (p *parser) assert(at Pos) Statement {
 	case p.is("VALUES") || p.is("NULL"):
 		s := &AssertValues{Pos: at, Tombstone: p.accept("NULL")}
 		p.expect("VALUES")
-		if s.Source, s.Columns = p.name("a stream or table"), p.columnNames(); s.Tombstone {
+		s.Source, s.Columns = p.name("a stream or table"), p.columnNames()
+		if s.Tombstone {
 			p.expect("KEY")
 		} else {
 			p.expect("VALUES")

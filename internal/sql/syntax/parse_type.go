@@ -30,7 +30,8 @@ func (p *parser) nestedType(depth int) *Type {
 	switch kind, simple := simpleKind(p.token.text); {
 	case simple && p.token.kind == wordToken:
 		p.advance()
-		if t.Kind = kind; kind == types.String && p.accept("(") {
+		t.Kind = kind
+		if kind == types.String && p.accept("(") {
 			if !p.accept("STRING") { // neither VARCHAR(STRING) nor VARCHAR(20) limits the length
 				p.integer("a length", 0, math.MaxInt64)
 			}
@@ -47,7 +48,8 @@ func (p *parser) nestedType(depth int) *Type {
 		t.Elem = p.nestedType(depth + 1)
 		p.expect(">")
 	case p.accept("STRUCT"):
-		if t.Kind = types.Struct; !p.accept("<>") {
+		t.Kind = types.Struct
+		if !p.accept("<>") {
 			p.structFields(t, depth)
 		}
 	case p.token.isName():

@@ -77,7 +77,8 @@ func parseWith[T any](l lexer, rule func(*parser) T) (result T, err error) {
 
 // advance consumes the current token and returns it.
 func (p *parser) advance() token {
-	if p.tokens++; p.tokens > maxTokens+1 { // the end of the text is a token too
+	p.tokens++
+	if p.tokens > maxTokens+1 { // the end of the text is a token too
 		failAt(p.token, "the statement has more than %d words, literals and symbols; split it into several", maxTokens)
 	}
 	p.previous, p.token, p.expected = p.token, p.lexer.next(), p.expected[:0]
@@ -168,7 +169,8 @@ func (p *parser) hint() string {
 	switch {
 	case t.kind == wordToken && listed(statementWords, t.text) && before.kind != endToken && !before.is("("):
 		return "; is a semicolon missing before it?"
-	case t.kind == wordToken && listed("WINDOW WHERE GROUP PARTITION HAVING ORDER EMIT", t.text) && p.sources > 0 && before.kind != symbolToken:
+	case t.kind == wordToken && listed("WINDOW WHERE GROUP PARTITION HAVING ORDER EMIT", t.text) &&
+		p.sources > 0 && before.kind != symbolToken:
 		return "; the order of clauses is FROM, JOIN, WINDOW, WHERE, GROUP BY, PARTITION BY, HAVING, QUALIFY, ORDER BY, EMIT, LIMIT"
 	case before.is(",") && (t.is(")") || t.is("]") || t.is("FROM")):
 		return "; remove the comma before it"

@@ -14,7 +14,8 @@ func (t *Type) Resolve(declared func(name string) *types.Type) (*types.Type, err
 
 func (t *Type) resolve(declared func(name string) *types.Type) (r *types.Type, err error) {
 	if t.Name != "" {
-		if r = declared(t.Name); r == nil {
+		r = declared(t.Name)
+		if r == nil {
 			return nil, Errorf(t, "there is no type %s%s", t.Name, typeHint(t.Name))
 		}
 		return r, nil
@@ -53,7 +54,8 @@ func typeFits(t *types.Type, depth int, parts *int) bool {
 	if t == nil {
 		return true
 	}
-	if *parts++; depth > maxTypeDepth || *parts > maxTypeParts {
+	*parts++
+	if depth > maxTypeDepth || *parts > maxTypeParts {
 		return false
 	}
 	for _, f := range t.Fields {

@@ -37,7 +37,8 @@ func Pieces(script string) iter.Seq[Piece] {
 				n += max(enclosed, 1)
 			}
 			piece := Piece{Pos: l.pos, Complete: n < len(rest)}
-			if piece.Text = l.take(min(n+1, len(rest))); n > 0 && !yield(piece) {
+			piece.Text = l.take(min(n+1, len(rest)))
+			if n > 0 && !yield(piece) {
 				return
 			}
 		}
@@ -48,7 +49,8 @@ func Pieces(script string) iter.Seq[Piece] {
 // statement, also after variables are substituted. It allocates nothing, and accepts any text.
 func CountTokens(text string) (count int) {
 	for ; count < maxTokens; count++ {
-		if text = text[blankLength(text):]; text == "" {
+		text = text[blankLength(text):]
+		if text == "" {
 			break
 		}
 		enclosed, _ := enclosedLength(text)

@@ -19,7 +19,8 @@ func secretStart(text string) int {
 		enclosed, _ := enclosedLength(text[i:])
 		n := max(enclosed, runLength(text[i:], isWordRune), 1)
 		word := strings.ToUpper(text[i : i+min(n, maxNameBytes)])
-		switch left--; {
+		left--
+		switch {
 		case secret && (word == "(" || word == "=" || word[0] == '\''):
 			return i
 		case word == "CREATE":

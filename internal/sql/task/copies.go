@@ -78,7 +78,8 @@ func (c *copies) open(id store.CopyID, log store.Log, now int64) (*store.Copy, e
 func (c *copies) release(id store.CopyID, drop bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if delete(c.inUse, id); !drop {
+	delete(c.inUse, id)
+	if !drop {
 		return
 	}
 	if db, err := c.database(); err == nil {
@@ -125,7 +126,8 @@ func (c *copies) sweep() {
 func (c *copies) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed = true; c.sweeper != nil {
+	c.closed = true
+	if c.sweeper != nil {
 		c.sweeper.Stop()
 	}
 }

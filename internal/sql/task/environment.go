@@ -96,7 +96,8 @@ func (e *environment) connect(c *exec.Config) error {
 			c.Senders, e.inputs = append(c.Senders, id), append(e.inputs, &input{Input: inbox})
 		}
 	}
-	if c.Receivers = len(e.receivers); next >= 0 {
+	c.Receivers = len(e.receivers)
+	if next >= 0 {
 		return nil
 	}
 	return e.connectSink(c)
@@ -155,7 +156,8 @@ func (e *environment) Check(to exec.Target, r *record.Record) error {
 			return exec.Refusal{Err: fmt.Errorf("%w: choose the key with PARTITION BY", err)}
 		}
 	}
-	switch err = out.Check(r); {
+	err = out.Check(r)
+	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, job.ErrNotYet): // this node is not behind: the sink's schemas are older than the job

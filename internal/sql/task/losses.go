@@ -63,11 +63,21 @@ type Losses struct {
 // Max returns the higher value of each count.
 func (l Losses) Max(o Losses) Losses {
 	return Losses{
-		Unwritable: max(l.Unwritable, o.Unwritable), Miscomputed: max(l.Miscomputed, o.Miscomputed), Removed: max(l.Removed, o.Removed),
-		Late: max(l.Late, o.Late), Read: max(l.Read, o.Read), LateInBursts: max(l.LateInBursts, o.LateInBursts), LateAhead: max(l.LateAhead, o.LateAhead),
-		Unordered: max(l.Unordered, o.Unordered), Overtaken: max(l.Overtaken, o.Overtaken), MissedPast: max(l.MissedPast, o.MissedPast),
-		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered), Compacted: max(l.Compacted, o.Compacted),
-		Undecodable: max(l.Undecodable, o.Undecodable), Merged: max(l.Merged, o.Merged), Placeholders: max(l.Placeholders, o.Placeholders),
+		Unwritable:        max(l.Unwritable, o.Unwritable),
+		Miscomputed:       max(l.Miscomputed, o.Miscomputed),
+		Removed:           max(l.Removed, o.Removed),
+		Late:              max(l.Late, o.Late),
+		Read:              max(l.Read, o.Read),
+		LateInBursts:      max(l.LateInBursts, o.LateInBursts),
+		LateAhead:         max(l.LateAhead, o.LateAhead),
+		Unordered:         max(l.Unordered, o.Unordered),
+		Overtaken:         max(l.Overtaken, o.Overtaken),
+		MissedPast:        max(l.MissedPast, o.MissedPast),
+		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered),
+		Compacted:         max(l.Compacted, o.Compacted),
+		Undecodable:       max(l.Undecodable, o.Undecodable),
+		Merged:            max(l.Merged, o.Merged),
+		Placeholders:      max(l.Placeholders, o.Placeholders),
 	}
 }
 
@@ -103,7 +113,8 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	sum.Unordered, sum.Overtaken, sum.MissedPast = incidents[exec.OutOfOrder], incidents[exec.Overtaken], incidents[exec.MissedPast]
 	sum.SlightlyUnordered, sum.Merged = incidents[exec.SlightlyOutOfOrder], incidents[exec.MergedPast]
 	sum.Placeholders = incidents[exec.Placeholder]
-	if sum.Compacted = incidents[exec.BeforeCompaction]; incidents[exec.TableGap] > 0 {
+	sum.Compacted = incidents[exec.BeforeCompaction]
+	if incidents[exec.TableGap] > 0 {
 		sum.Compacted += incidents[exec.BeforeOldestRow]
 	}
 	return sum, err

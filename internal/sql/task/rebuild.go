@@ -50,7 +50,8 @@ func (o *oldRows) Final() bool {
 }
 
 func (o *oldRows) answered(a job.Answer, err error) {
-	if o.asking = false; err == nil && !a.Lingers {
+	o.asking = false
+	if err == nil && !a.Lingers {
 		o.unconfirmed = o.unconfirmed[1:]
 		return
 	}
@@ -67,7 +68,8 @@ func (o *oldRows) Open(partition int, from record.Offset) (_ exec.Input, err err
 		o.askForEnds()
 		return nil, exec.ErrNotYet
 	}
-	if o.opened, err = o.env.job.Read(o.env.spec.Sink, partition); errors.Is(err, job.ErrNotYet) {
+	o.opened, err = o.env.job.Read(o.env.spec.Sink, partition)
+	if errors.Is(err, job.ErrNotYet) {
 		return nil, exec.ErrNotYet
 	} else if err != nil {
 		return nil, err
@@ -88,7 +90,8 @@ func (o *oldRows) askForEnds() {
 	}
 	o.asking = true
 	e.job.Ask(request, func(a job.Answer, err error) {
-		if o.asking, o.askAt = false, e.job.Mono()+askDelay; err == nil {
+		o.asking, o.askAt = false, e.job.Mono()+askDelay
+		if err == nil {
 			o.ends = a.Ends
 		}
 	})
@@ -134,7 +137,8 @@ func RebuildProgress(p *plan.Plan, s *job.Status) (phase exec.RebuildPhase, fini
 			continue
 		}
 		own := exec.ReadRebuildPhase(s.Tasks[i].Position)
-		if phase, tasks = min(phase, own), tasks+1; own == exec.Rebuilt {
+		phase, tasks = min(phase, own), tasks+1
+		if own == exec.Rebuilt {
 			finished++
 		}
 	}

@@ -48,7 +48,8 @@ func (w *windowTrimmer) step(e *environment, now int64) {
 	}
 	if now >= w.dueAt && len(w.unsearched) == 0 {
 		interval := min(max(sink.Retention, shortestTrimInterval.Milliseconds()), longestTrimInterval.Milliseconds())
-		if w.dueAt = now + interval; DeletesWindows(t) {
+		w.dueAt = now + interval
+		if DeletesWindows(t) {
 			w.startRound(e, now, interval)
 		}
 	}
@@ -124,7 +125,8 @@ func (e *environment) askWatermark(done func(watermark int64, err error)) {
 				done(0, err)
 				return
 			}
-			if watermarks = append(watermarks, exec.Watermark(a.Tasks[0].Position)); len(watermarks) == len(requests) {
+			watermarks = append(watermarks, exec.Watermark(a.Tasks[0].Position))
+			if len(watermarks) == len(requests) {
 				done(slices.Min(watermarks), nil)
 			}
 		})

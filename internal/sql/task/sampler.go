@@ -70,7 +70,8 @@ func (s *sampler) add(f *sourceRounds) {
 func (s *sampler) remove(f *sourceRounds) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readers = slices.DeleteFunc(s.readers, func(other *sourceRounds) bool { return other == f }); len(s.readers) == 0 {
+	s.readers = slices.DeleteFunc(s.readers, func(other *sourceRounds) bool { return other == f })
+	if len(s.readers) == 0 {
 		s.schedule()
 	}
 }
@@ -99,7 +100,8 @@ func (s *sampler) schedule() {
 	if last := s.latest.Load(); s.requested {
 		interval = roundInterval
 	} else if last != nil && last.Idle {
-		if interval = idleRoundInterval; s.kind.index.Load().mayHaveUnusedWriters(s.topic) {
+		interval = idleRoundInterval
+		if s.kind.index.Load().mayHaveUnusedWriters(s.topic) {
 			interval = unusedRoundInterval
 		}
 	}
@@ -128,7 +130,8 @@ func (s *sampler) endRound(r *exec.Round, requested bool, err error) []*sourceRo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.schedule()
-	if s.running, s.endedAt = false, s.kind.opts.Clock.Mono(); err != nil {
+	s.running, s.endedAt = false, s.kind.opts.Clock.Mono()
+	if err != nil {
 		s.requested = true
 		return nil
 	}

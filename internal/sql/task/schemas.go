@@ -44,7 +44,8 @@ func (s *schemas) Schema(ref schema.Ref) (*schema.Compiled, error) {
 		end := source.End()
 		s.asking = true
 		e.job.Ask(job.CurrentDefinitions{}, func(_ job.Answer, err error) {
-			if s.asking = false; err == nil {
+			s.asking = false
+			if err == nil {
 				source.confirmed = end
 			} else {
 				s.askAt = e.job.Mono() + askDelay

@@ -96,7 +96,8 @@ func (e *environment) refreshSink(now int64) error {
 	if t == nil { // the runtime notices a deletion
 		return nil
 	}
-	if e.sink.topic, e.sink.oldestKept = t, OldestKept(t, now); len(t.Partitions) != len(old.Partitions) || (t.Resharded == nil) != (old.Resharded == nil) {
+	e.sink.topic, e.sink.oldestKept = t, OldestKept(t, now)
+	if len(t.Partitions) != len(old.Partitions) || (t.Resharded == nil) != (old.Resharded == nil) {
 		return job.ErrReopen
 	}
 	if t != old {

@@ -82,7 +82,13 @@ func Decode(data []byte) (*Spec, error) {
 // Placement returns where the query of a table writes each key. t is its sink.
 func (s *Spec) Placement(t *shard.Topic) *plan.Placement {
 	sink := s.Plan.Sink
-	p := &plan.Placement{Topic: s.Sink, Partitions: len(s.SinkOwners), KeyFormat: sink.KeyFormat, KeyColumns: sink.KeyColumns, KeySchemaID: s.KeySchemaID}
+	p := &plan.Placement{
+		Topic:       s.Sink,
+		Partitions:  len(s.SinkOwners),
+		KeyFormat:   sink.KeyFormat,
+		KeyColumns:  sink.KeyColumns,
+		KeySchemaID: s.KeySchemaID,
+	}
 	if s.SinkShards != 0 {
 		for _, open := range t.Lineage().Open {
 			last := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, open.Last.High), open.Last.Low)
@@ -101,7 +107,8 @@ func Rights(tenant string, p *plan.Plan) (rights []job.Right) {
 	for _, source := range p.Sources() {
 		need(access.Consume, source.Topic)
 	}
-	if need(access.Produce, p.Sink.Topic); p.Settings.DeadLetterTopic != "" {
+	need(access.Produce, p.Sink.Topic)
+	if p.Settings.DeadLetterTopic != "" {
 		need(access.Produce, p.Settings.DeadLetterTopic)
 	}
 	return rights

@@ -48,7 +48,8 @@ func (f *follower) feed(now int64, budget job.Budget) (more bool, err error) {
 			f.copy.Apply(int64(records[i].Offset), records[i].Key, records[i].Value)
 		}
 		in.Advance(len(records))
-		if more = len(records) > 0 && in.Next() < in.End(); budget.Spent() {
+		more = len(records) > 0 && in.Next() < in.End()
+		if budget.Spent() {
 			break
 		}
 	}

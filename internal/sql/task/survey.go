@@ -87,7 +87,8 @@ func (v *survey) findWriters(done func(error)) {
 		v.topics = []*shard.Topic{sink}
 		for _, w := range v.index.bySink[v.topic] {
 			v.writers, v.topics = append(v.writers, k.newWriterState(v.index, w)), slices.AppendSeq(v.topics, w.spec.topics(k.opts.Broker))
-			if v.round.Untimed = v.round.Untimed || w.spec.Plan.Sink.Timestamp != nil; fault.On(fault.SecondWriterIgnored) {
+			v.round.Untimed = v.round.Untimed || w.spec.Plan.Sink.Timestamp != nil
+			if fault.On(fault.SecondWriterIgnored) {
 				break
 			}
 		}
@@ -223,8 +224,10 @@ func (v *survey) readInputs(w *writerState, done func(error)) {
 		return v.kind.hasWriters(w.spec.Sources[stage]) && !fault.On(fault.ShallowBarrier)
 	}
 	v.kind.sourceEnds(v.ask, w.spec.Sources, follows, func(ends [][]record.Offset, err error) {
-		if w.inputs = ends; err == nil && w.lacksTasks() {
-			if err = errOutdated; w.stopped {
+		w.inputs = ends
+		if err == nil && w.lacksTasks() {
+			err = errOutdated
+			if w.stopped {
 				err = errHeld
 			}
 		}
@@ -244,7 +247,8 @@ func (v *survey) awaitInputs(w *writerState, s *writerShard, done func(error)) {
 	settled := func() bool {
 		for i := range s.marks {
 			if m := &s.marks[i]; (m.Idle || v.complete) && !w.hasProcessed(s, i) {
-				if m.Idle = false; !w.stopped && w.inputs != nil {
+				m.Idle = false
+				if !w.stopped && w.inputs != nil {
 					return false
 				}
 			}

@@ -49,7 +49,9 @@ func (v TableView) Scan(from, to []byte, yield func(key, value []byte) bool) err
 // Calls for one id take turns. The copy is deleted a day after the last call, or with its topic.
 //
 // It blocks. Errors: those of feed and of the context, store.ErrLost and job.ErrNotYet.
-func (k *Kind) CatchUp(ctx context.Context, id store.CopyID, topic record.TopicID, log store.Log, feed func(*store.Copy) error) (TableView, error) {
+func (k *Kind) CatchUp(
+	ctx context.Context, id store.CopyID, topic record.TopicID, log store.Log, feed func(*store.Copy) error,
+) (TableView, error) {
 	t := k.copies.useTable(id, topic)
 	defer k.copies.leaveTable(t)
 	select {
@@ -82,7 +84,8 @@ func (k *Kind) feedTable(id store.CopyID, t *tableCopy, log store.Log, feed func
 		t.firstStart, t.openedAt = log.Start, k.opts.Clock.Mono()
 	}
 	for err = c.Advance(c.Next(), log.End, now()); err == nil && c.Next() < log.End; {
-		if err = feed(c); err == nil {
+		err = feed(c)
+		if err == nil {
 			err = c.Advance(c.Next(), log.End, now())
 		}
 		if err == nil && c.Due(now()) {

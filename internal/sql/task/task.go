@@ -29,7 +29,8 @@ type task struct {
 
 // Step implements job.Task.
 func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
-	switch more, err = t.step(now.UnixMilli(), budget); {
+	more, err = t.step(now.UnixMilli(), budget)
+	switch {
 	case errors.Is(err, exec.ErrStepTooLarge):
 		return false, fmt.Errorf("%w, or raise the setting jobs.memory", err)
 	case errors.Is(err, store.ErrLost):
@@ -54,7 +55,8 @@ func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 	}
 	t.trimmer.step(env, now)
 	if t.state != nil {
-		if more, err = t.state.follow(now, budget); err != nil || t.state.working == nil {
+		more, err = t.state.follow(now, budget)
+		if err != nil || t.state.working == nil {
 			return more, err
 		}
 	}
@@ -77,7 +79,8 @@ func (t *task) start() (err error) {
 	if t.state != nil {
 		t.config.State, t.env.state = t.state.working, t.state.working
 	}
-	if t.exec, err = exec.New(t.config, &t.env, t.env.job.Position()); errors.Is(err, format.ErrNotYet) {
+	t.exec, err = exec.New(t.config, &t.env, t.env.job.Position())
+	if errors.Is(err, format.ErrNotYet) {
 		return job.ErrNotYet
 	}
 	t.env.schemas.started = err == nil && t.env.spec.Feed == nil // a feed names no schemas

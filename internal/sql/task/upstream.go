@@ -169,7 +169,8 @@ func (b *barrier) ends() ([]exec.SourceOffset, bool) {
 		return nil, false
 	}
 	delay := askDelay
-	if b.held = errors.Is(o.err, errHeld); b.held {
+	b.held = errors.Is(o.err, errHeld)
+	if b.held {
 		delay = longestPollDelay
 	}
 	if o.err != nil && b.chain.kind.opts.Clock.Mono() >= o.at+delay {
@@ -190,7 +191,8 @@ func (k *Kind) HeldBy(topics []record.TopicID, done func([]*job.Job)) {
 		w := k.newWriterState(x, stopped[i])
 		k.sourceEnds(ask, w.spec.Sources, func(int) bool { return false }, func(ends [][]record.Offset, endsErr error) {
 			w.readMarks(ask, func(err error) {
-				if w.inputs = ends; err == nil && endsErr == nil && w.isBehind() {
+				w.inputs = ends
+				if err == nil && endsErr == nil && w.isBehind() {
 					behind[i] = w.Job
 				}
 				done(nil)

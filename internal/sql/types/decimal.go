@@ -66,7 +66,8 @@ func DecimalValue(a *Arena, t *Type, z *big.Int, scale int, r Rounding) (Value, 
 	case shift < 0:
 		// A divisor with more digits than z has bits gives the same result as any larger one.
 		divisor, sign, rest := Pow10(min(-shift, z.BitLen()+1)), z.Sign(), new(big.Int)
-		if z.QuoRem(z, divisor, rest); rest.Sign() != 0 && r == Exact {
+		z.QuoRem(z, divisor, rest)
+		if rest.Sign() != 0 && r == Exact {
 			return NullValue, ErrInexact
 		}
 		if rest.Lsh(rest, 1).CmpAbs(divisor) >= 0 {

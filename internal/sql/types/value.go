@@ -121,7 +121,8 @@ func (v Value) Elements() iter.Seq[Value] {
 	return func(yield func(Value) bool) {
 		for rest := v.Bytes; len(rest) > 0; {
 			var e Value
-			if e, rest = ReadValue(rest); !yield(e) {
+			e, rest = ReadValue(rest)
+			if !yield(e) {
 				return
 			}
 		}
@@ -134,7 +135,8 @@ func (v Value) Entries() iter.Seq2[Value, Value] {
 		for rest := v.Bytes; len(rest) > 0; {
 			var key, value Value
 			key, rest = ReadValue(rest)
-			if value, rest = ReadValue(rest); !yield(key, value) {
+			value, rest = ReadValue(rest)
+			if !yield(key, value) {
 				return
 			}
 		}

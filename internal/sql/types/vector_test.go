@@ -19,7 +19,8 @@ func TestVectorAccessors(t *testing.T) {
 		loaded := Value{Bytes: []byte("earlier"), Int: 7}
 		for row, want := range values {
 			v.AppendCopy(&want, &arena)
-			if v.Load(&loaded, row); !reflect.DeepEqual(loaded, want) || !reflect.DeepEqual(v.At(row), want) {
+			v.Load(&loaded, row)
+			if !reflect.DeepEqual(loaded, want) || !reflect.DeepEqual(v.At(row), want) {
 				t.Errorf("%s: Load gives %v and At %v, want %v", typ, loaded, v.At(row), want)
 			}
 			if got := v.AppendEncoded(nil, row); !bytes.Equal(got, AppendValue(nil, want)) {

@@ -39,7 +39,10 @@ const (
 	ClusterAction // Kafka's inter-broker requests; only displayed
 )
 
-var actionNames = [...]string{"", "produce", "consume", "describe", "create", "delete", "alter", "admin", "replay", "describe configs of", "alter configs of", "act as a node of"}
+var actionNames = [...]string{
+	"", "produce", "consume", "describe", "create", "delete", "alter", "admin",
+	"replay", "describe configs of", "alter configs of", "act as a node of",
+}
 
 // String returns the action's name.
 func (a Action) String() string {

@@ -16,10 +16,15 @@ func TestAccessKeys(t *testing.T) {
 	other := key
 	other.ID, other.Tenant = "123456789012", "acme"
 	must(t, w.apply(&PutAccessKey{other}))
-	if got := w.s.Snapshot().AccessKeys(); len(got) != 2 || got[0].Tenant != "acme" || string(got[1].Sealed) != "sealed" || got[1].Created != 7 {
+	got := w.s.Snapshot().AccessKeys()
+	if len(got) != 2 || got[0].Tenant != "acme" || string(got[1].Sealed) != "sealed" || got[1].Created != 7 {
 		t.Errorf("the keys are %+v", got)
 	}
-	for _, bad := range []AccessKey{{ID: "a", User: "app", Sealed: []byte("s")}, {ID: "a/b/c", User: "app", Sealed: []byte("s")}, {ID: "abcd", User: "app"}} {
+	for _, bad := range []AccessKey{
+		{ID: "a", User: "app", Sealed: []byte("s")},
+		{ID: "a/b/c", User: "app", Sealed: []byte("s")},
+		{ID: "abcd", User: "app"},
+	} {
 		if err := w.apply(&PutAccessKey{bad}); !errors.Is(err, ErrInvalidUser) {
 			t.Errorf("%+v: %v", bad, err)
 		}

@@ -34,9 +34,20 @@ const (
 )
 
 var operationNames = [...]string{
-	OpAll: "all", OpRead: "read", OpWrite: "write", OpCreate: "create", OpDelete: "delete", OpAlter: "alter", OpDescribe: "describe",
-	OpClusterAction: "cluster-action", OpDescribeConfigs: "describe-configs", OpAlterConfigs: "alter-configs", OpIdempotentWrite: "idempotent-write",
-	OpCreateTokens: "create-tokens", OpDescribeTokens: "describe-tokens", OpTwoPhaseCommit: "two-phase-commit",
+	OpAll:             "all",
+	OpRead:            "read",
+	OpWrite:           "write",
+	OpCreate:          "create",
+	OpDelete:          "delete",
+	OpAlter:           "alter",
+	OpDescribe:        "describe",
+	OpClusterAction:   "cluster-action",
+	OpDescribeConfigs: "describe-configs",
+	OpAlterConfigs:    "alter-configs",
+	OpIdempotentWrite: "idempotent-write",
+	OpCreateTokens:    "create-tokens",
+	OpDescribeTokens:  "describe-tokens",
+	OpTwoPhaseCommit:  "two-phase-commit",
 }
 
 // String returns the operation's name in lower case, its words joined by hyphens.

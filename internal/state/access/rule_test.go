@@ -25,7 +25,8 @@ func TestVerifierOfTheStandard(t *testing.T) {
 	must(t, err)
 	v, err := NewVerifier(ScramSHA256, "pencil", salt, 4096)
 	must(t, err)
-	if got := base64.StdEncoding.EncodeToString(ScramSHA256.mac(v.ServerKey, dialogue)); got != "6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=" {
+	got := base64.StdEncoding.EncodeToString(ScramSHA256.mac(v.ServerKey, dialogue))
+	if got != "6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=" {
 		t.Errorf("the server signs with %s", got)
 	}
 	if !v.matches("pencil") || v.matches("pencils") {
@@ -39,7 +40,8 @@ func TestVerifiers(t *testing.T) {
 	hash := SHA256.HashPassword([4]byte{7}, "p")
 	must(t, w.apply(&PutUser{Name: "u", Hashing: SHA256, Hash: hash, Verifiers: []Verifier{small, large}}))
 	must(t, w.apply(&PutUser{Name: "u", KeepHash: true, Tags: []string{"t"}}))
-	if u := w.s.Snapshot().User("u"); u.Verifier(ScramSHA256) == nil || u.Verifier(ScramSHA512) == nil || !w.s.Snapshot().Authenticate("u", "p", false) {
+	u := w.s.Snapshot().User("u")
+	if u.Verifier(ScramSHA256) == nil || u.Verifier(ScramSHA512) == nil || !w.s.Snapshot().Authenticate("u", "p", false) {
 		t.Error("a change of tags has lost the password")
 	}
 	// After the password is changed through SCRAM alone, the old password must fail hash-based
@@ -77,9 +79,15 @@ func TestRules(t *testing.T) {
 	here := rule("ann", Topic, Literal, "local", OpRead)
 	here.Host = "10.0.0.1"
 	must(t, w.apply(&PutRules{[]Rule{
-		rule("ann", Topic, Literal, "orders", OpWrite), rule("ann", Topic, Prefixed, "log.", OpAll), denied(rule("ann", Topic, Literal, "log.secret", OpRead)),
-		rule("ann", Group, Literal, Any, OpRead), rule("ann", Topic, ByRegex, "^x[0-9]$", OpAlterConfigs), here,
-		rule(Any, Topic, Literal, "news", OpRead), denied(rule(Any, Topic, Literal, "vault", OpAll)), rule("op", Cluster, Literal, ClusterName, OpAlter),
+		rule("ann", Topic, Literal, "orders", OpWrite),
+		rule("ann", Topic, Prefixed, "log.", OpAll),
+		denied(rule("ann", Topic, Literal, "log.secret", OpRead)),
+		rule("ann", Group, Literal, Any, OpRead),
+		rule("ann", Topic, ByRegex, "^x[0-9]$", OpAlterConfigs),
+		here,
+		rule(Any, Topic, Literal, "news", OpRead),
+		denied(rule(Any, Topic, Literal, "vault", OpAll)),
+		rule("op", Cluster, Literal, ClusterName, OpAlter),
 	}}))
 	topic := func(name string) Resource { return Resource{Type: Topic, Name: name} }
 	for _, c := range []struct {

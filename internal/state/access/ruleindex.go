@@ -177,7 +177,8 @@ func (s *Snapshot) Spellings(r Rule) (list []Rule) {
 	host := CanonicalHost(r.Host)
 	r.Host = ""
 	for e := range s.index.ofPrincipal(r) {
-		if r.Host = e.Host; r != e.Rule {
+		r.Host = e.Host
+		if r != e.Rule {
 			break
 		}
 		if CanonicalHost(e.Host) == host {

@@ -32,7 +32,8 @@ func TestExtendedRules(t *testing.T) {
 	must(t, w.apply(&PutExtendedRules{inert}))
 	ann, r := Principal{Name: "ann", Host: "::1"}, Resource{Type: Topic, Name: "t"}
 	s := w.s.Snapshot()
-	if len(s.OwnRules()) != len(inert) || s.Authorize(ann, Consume, r) == nil || s.Authorize(ann, Consume, Resource{Type: Topic, Name: "u"}) == nil {
+	if len(s.OwnRules()) != len(inert) || s.Authorize(ann, Consume, r) == nil ||
+		s.Authorize(ann, Consume, Resource{Type: Topic, Name: "u"}) == nil {
 		t.Errorf("rules without effect are lost, or allow something:\n%s", lines(s.OwnRules()))
 	}
 	if !s.HasRuleFor(Topic, "u") {
@@ -47,7 +48,12 @@ func TestExtendedRules(t *testing.T) {
 	if got := s.Spellings(from("::1", long)); !slices.Equal(got, []Rule{long}) {
 		t.Errorf("the spellings of ::1 are %v", got)
 	}
-	for _, bad := range []Rule{ofType("Group", denied(reads)), from("10.0.0.0/8", denied(reads)), ofType("User", reads), rule("ann", Exchange, Literal, "x", OpRead)} {
+	for _, bad := range []Rule{
+		ofType("Group", denied(reads)),
+		from("10.0.0.0/8", denied(reads)),
+		ofType("User", reads),
+		rule("ann", Exchange, Literal, "x", OpRead),
+	} {
 		if err := w.apply(&PutExtendedRules{[]Rule{bad}}); !errors.Is(err, ErrInvalidRule) {
 			t.Errorf("%s: %v", bad, err)
 		}
@@ -79,7 +85,8 @@ func TestFormatOfExtendedRules(t *testing.T) {
 // still be restored.
 func TestSplitOfALongPermission(t *testing.T) {
 	w, name := newWorld(t), strings.Repeat("x", MaxNameLen+1)
-	must(t, w.apply(&SetPermission{User: GuestName, Read: "^" + name}), w.apply(&DeleteRules{[]Rule{rule(GuestName, Group, Prefixed, name, OpRead)}}))
+	must(t, w.apply(&SetPermission{User: GuestName, Read: "^" + name}),
+		w.apply(&DeleteRules{[]Rule{rule(GuestName, Group, Prefixed, name, OpRead)}}))
 	if got := w.s.Snapshot().RulesOf(GuestName); len(got) != 1 {
 		t.Errorf("the rules are %v", got)
 	}
@@ -92,13 +99,15 @@ func TestIndexAgainstAList(t *testing.T) {
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
 	name := func() string { return pick("a", "ab", "abc", "b", "b:{0}", "c") }
 	for range 1500 {
-		r := rule(pick("ann", "bob", "eve", Any), Topic+Type(random.IntN(2)), []Matching{Literal, Prefixed, ByRegex}[random.IntN(3)], name(), OpAll+Operation(random.IntN(2)))
+		r := rule(pick("ann", "bob", "eve", Any), Topic+Type(random.IntN(2)),
+			[]Matching{Literal, Prefixed, ByRegex}[random.IntN(3)], name(), OpAll+Operation(random.IntN(2)))
 		r.Deny, r.Host = random.IntN(8) == 0, pick(Any, "::1", "0::1")
 		if r.Matching == Literal && random.IntN(6) == 0 {
 			r.Name = Any
 		}
 		var cmd Command = &DeleteExtendedRules{[]Rule{r}}
-		if stored[r] = random.IntN(3) == 0; stored[r] {
+		stored[r] = random.IntN(3) == 0
+		if stored[r] {
 			cmd = &PutExtendedRules{[]Rule{r}}
 		}
 		for _, cmd := range []Command{cmd, &SetPermission{User: GuestName, Read: pick("^a", "^ab$", "b|c", "")}} {
@@ -118,13 +127,15 @@ func TestIndexAgainstAList(t *testing.T) {
 			}
 		}
 		want := slices.DeleteFunc(all, func(r Rule) bool {
-			return q.Principal != "" && r.Principal != q.Principal || q.Name != "" && (q.Covering && !r.Covers(q.Name) || !q.Covering && r.Name != q.Name)
+			return q.Principal != "" && r.Principal != q.Principal ||
+				q.Name != "" && (q.Covering && !r.Covers(q.Name) || !q.Covering && r.Name != q.Name)
 		})
 		slices.SortFunc(want, Rule.Compare)
 		if got := s.Snapshot().FindRules(q); !slices.Equal(got, want) {
 			t.Fatalf("%+v finds\n%v\nwant\n%v", q, got, want)
 		}
-		if yes, no := s.Snapshot().evaluateRules(Principal{Name: "ann", Host: "::1"}, Consume, Resource{Type: Topic, Name: asked}); yes != allowed || no != forbidden {
+		yes, no := s.Snapshot().evaluateRules(Principal{Name: "ann", Host: "::1"}, Consume, Resource{Type: Topic, Name: asked})
+		if yes != allowed || no != forbidden {
 			t.Fatalf("reading %s: allowed %t and denied %t, want %t and %t", asked, yes, no, allowed, forbidden)
 		}
 	}
@@ -170,7 +181,11 @@ func TestExchangeRules(t *testing.T) {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
-	cmd := &PutExchangeRules{[]Rule{writes, denied(rule(Any, Exchange, Literal, "amq.topic", OpAll)), rule("ann", Topic, Literal, "t", OpWrite)}}
+	cmd := &PutExchangeRules{[]Rule{
+		writes,
+		denied(rule(Any, Exchange, Literal, "amq.topic", OpAll)),
+		rule("ann", Topic, Literal, "t", OpWrite),
+	}}
 	if got, want := string((&PutExchangeRules{cmd.Rules[:1]}).AppendTo(nil)), "\x15\x01\x00\x03ann\x05\x04\x04amq.\x04\x00\x01*"; got != want {
 		t.Errorf("the command is %q, want %q", got, want)
 	}

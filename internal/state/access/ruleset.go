@@ -57,7 +57,8 @@ func (m multiset[T]) changed(v T, by int) multiset[T] {
 		return append(slices.Clip(m), counted[T]{v, by})
 	}
 	m = slices.Clone(m)
-	if m[i].n += by; m[i].n == 0 {
+	m[i].n += by
+	if m[i].n == 0 {
 		return slices.Delete(m, i, i+1)
 	}
 	return m
@@ -213,7 +214,8 @@ func (s *Snapshot) hasRule(t Type, name string, onlyDenials bool) bool {
 	}
 	for _, set := range immutable.All(s.rules) {
 		v := grant{host: Any}
-		if set.ask(&v, t, name); v.deny != 0 || v.allow != 0 && !onlyDenials {
+		set.ask(&v, t, name)
+		if v.deny != 0 || v.allow != 0 && !onlyDenials {
 			return true
 		}
 	}

@@ -211,7 +211,8 @@ func (s *Snapshot) AuthorizeKey(who Principal, a Action, r Resource, key string)
 		if t.Tenant != r.Tenant || t.Exchange != r.Name {
 			continue
 		}
-		if t = who.ClientID.expand(t, who.Name); a == Produce && t.Write.Match(key) || a == Consume && t.Read.Match(key) {
+		t = who.ClientID.expand(t, who.Name)
+		if a == Produce && t.Write.Match(key) || a == Consume && t.Read.Match(key) {
 			return nil
 		}
 		return fmt.Errorf("%w: %s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",

@@ -177,7 +177,9 @@ func (s *State) putVerifier(cmd *PutVerifier, replace bool) (created bool, err e
 			u.Verifiers = nil
 		}
 		u.Hash = nil
-		i, found := slices.BinarySearchFunc(u.Verifiers, cmd.Verifier.Mechanism, func(v Verifier, m Mechanism) int { return cmp.Compare(v.Mechanism, m) })
+		i, found := slices.BinarySearchFunc(u.Verifiers, cmd.Verifier.Mechanism, func(v Verifier, m Mechanism) int {
+			return cmp.Compare(v.Mechanism, m)
+		})
 		u.Verifiers = slices.Clone(u.Verifiers)
 		if found {
 			u.Verifiers[i] = cmd.Verifier

@@ -113,7 +113,8 @@ func TestGuest(t *testing.T) {
 	w := newWorld(t)
 	w.restart() // nothing is stored yet
 	s := w.s.Snapshot()
-	if !s.Authenticate("guest", "guest", true) || s.Authenticate("guest", "guest", false) || s.Authenticate("guest", "", true) || s.Authenticate("nobody", "guest", true) {
+	if !s.Authenticate("guest", "guest", true) || s.Authenticate("guest", "guest", false) ||
+		s.Authenticate("guest", "", true) || s.Authenticate("nobody", "guest", true) {
 		t.Error("guest is let in by password and from this machine alone")
 	}
 	if !s.MayEnter("guest", "") || s.MayEnter("guest", "acme") || s.MayEnter("nobody", "") {
@@ -163,11 +164,13 @@ func TestPermissions(t *testing.T) {
 			t.Errorf("%s %s: %v, want %s", c.a, c.r, err, c.want)
 		}
 	}
-	if s.Authorize(Principal{Name: "guest"}, Admin, Resource{Type: Cluster}) != nil || s.Authorize(Principal{Name: "nobody"}, Consume, Resource{Type: Topic}) == nil {
+	if s.Authorize(Principal{Name: "guest"}, Admin, Resource{Type: Cluster}) != nil ||
+		s.Authorize(Principal{Name: "nobody"}, Consume, Resource{Type: Topic}) == nil {
 		t.Error("the administrator may, somebody unknown may not")
 	}
 	x := Resource{Type: Exchange, Name: "app-events"}
-	if s.AuthorizeKey(who, Produce, x, "eu.paid") != nil || s.AuthorizeKey(who, Produce, x, "us.paid") == nil || s.AuthorizeKey(who, Consume, x, "us.paid") != nil ||
+	if s.AuthorizeKey(who, Produce, x, "eu.paid") != nil ||
+		s.AuthorizeKey(who, Produce, x, "us.paid") == nil || s.AuthorizeKey(who, Consume, x, "us.paid") != nil ||
 		s.AuthorizeKey(who, Produce, Resource{Type: Exchange, Name: "app-2"}, "us.paid") != nil {
 		t.Error("the keys of a topic exchange")
 	}
@@ -179,7 +182,8 @@ func TestPermissions(t *testing.T) {
 		w.apply(&ClearPermission{User: "app"}), w.apply(&ClearTopicPermission{User: "app"}),
 	)
 	s = w.s.Snapshot()
-	if u := s.User("app"); !s.Authenticate("app", "secret", false) || !u.HasTag(AdministratorTag) || s.MayEnter("app", "") || len(u.Topics) != 0 {
+	u := s.User("app")
+	if !s.Authenticate("app", "secret", false) || !u.HasTag(AdministratorTag) || s.MayEnter("app", "") || len(u.Topics) != 0 {
 		t.Errorf("after the changes: %v", describe(w.s))
 	}
 	w.s.TenantGone("acme")
@@ -334,7 +338,9 @@ func TestNamesInTopicPermissions(t *testing.T) {
 		}
 	}
 	who := Principal{Name: name}
-	if s := w.s.Snapshot(); s.Authorize(who, Create, Resource{Type: Topic, Name: "q"}) != nil || s.Authorize(who, Create, Resource{Type: Topic, Name: "amq.x"}) == nil {
+	s := w.s.Snapshot()
+	if s.Authorize(who, Create, Resource{Type: Topic, Name: "q"}) != nil ||
+		s.Authorize(who, Create, Resource{Type: Topic, Name: "amq.x"}) == nil {
 		t.Error("a look-ahead is not obeyed")
 	}
 }

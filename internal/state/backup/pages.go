@@ -41,7 +41,13 @@ func (s *State) RestorePage(key, value []byte) error {
 	if v := r.Byte(); string(key) != pageKey || v != pageVersion {
 		r.Fail("page %x of version %d", key, v)
 	}
-	next := &Snapshot{URL: r.String(maxURL), Timeline: readNumber(&r), Generation: readNumber(&r), Sequence: readNumber(&r), Latest: ReadCut(&r)}
+	next := &Snapshot{
+		URL:        r.String(maxURL),
+		Timeline:   readNumber(&r),
+		Generation: readNumber(&r),
+		Sequence:   readNumber(&r),
+		Latest:     ReadCut(&r),
+	}
 	for range r.Count(maxUnconfirmed, 2) {
 		next.Known = append(next.Known, readCutID(&r))
 	}

@@ -147,7 +147,8 @@ func (s *Snapshot) apply(now record.LogTime, index record.Index, cmd Command) er
 		s.Kept, s.Left = cmd.Kept, 0
 		s.Known = slices.DeleteFunc(slices.Clone(s.Known), func(id CutID) bool { return id.Sequence < cmd.Sequence })
 	case *Request:
-		if s.Requested = index; cmd.NewBases {
+		s.Requested = index
+		if cmd.NewBases {
 			s.Generation, s.Latest = s.Generation+1, Cut{}
 		}
 	case *Restore:

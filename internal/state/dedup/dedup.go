@@ -173,7 +173,8 @@ func (t *Table) Fence(now record.LogTime, partition record.PartitionID, id int64
 	slot, ok := t.index[key{partition, id}]
 	var p *producer
 	if ok {
-		if p = t.at(slot); p.epoch >= epoch && p.coordinator == coordinator {
+		p = t.at(slot)
+		if p.epoch >= epoch && p.coordinator == coordinator {
 			return
 		}
 		t.touch(t.leaves[slot/slotsPerLeaf])

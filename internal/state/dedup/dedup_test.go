@@ -296,7 +296,8 @@ func (w *twin) write(t *rapid.T) {
 	left := rapid.IntRange(0, 2).Draw(t, "pages")
 	done := w.a.EncodePages(func(key, value []byte) {
 		n := binary.BigEndian.Uint32(key)
-		if w.disk[n] = string(value); value == nil {
+		w.disk[n] = string(value)
+		if value == nil {
 			delete(w.disk, n)
 		}
 	}, func() bool { left--; return left >= 0 })
@@ -350,7 +351,8 @@ func TestExpiryIsBoundedPerTick(t *testing.T) {
 		if at, ok := tab.NextDeadline(); !ok || at > 2*ExpiryMs {
 			t.Fatalf("with %d producers left the next deadline is %d, %v", tab.Len(), at, ok)
 		}
-		if tab.Tick(2*ExpiryMs, false); tab.Len() != want {
+		tab.Tick(2*ExpiryMs, false)
+		if tab.Len() != want {
 			t.Fatalf("after tick %d there are %d producers, want %d", tick, tab.Len(), want)
 		}
 	}

@@ -69,7 +69,8 @@ func (t *Table) forgetOldest() {
 	for {
 		l := deadline.First(&t.due)
 		due := l.due
-		if t.forget(l, math.MinInt64); l.due == due {
+		t.forget(l, math.MinInt64)
+		if l.due == due {
 			break
 		}
 	}

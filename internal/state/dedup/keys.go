@@ -160,7 +160,8 @@ func (t *Keys) link(place uint64, k *taken) {
 		k.back = uint32(place) - low
 		// Skip an entry that this one replaces, so that a busy key does not lengthen other keys' searches.
 		if _, previous := t.at(place - uint64(k.back)); previous.key == k.key && previous.partition == k.partition {
-			if k.back += previous.back; previous.back == 0 {
+			k.back += previous.back
+			if previous.back == 0 {
 				k.back = 0
 			}
 		}

@@ -79,7 +79,9 @@ func (w *keysTwin) send(t *rapid.T) {
 }
 
 func (w *keysTwin) tick(t *rapid.T) {
-	w.now += record.LogTime(rapid.SampledFrom([]int64{1, 1000, KeyWindowMs / 2, KeyWindowMs - 1, KeyWindowMs, 2 * KeyWindowMs}).Draw(t, "plus"))
+	w.now += record.LogTime(rapid.SampledFrom([]int64{
+		1, 1000, KeyWindowMs / 2, KeyWindowMs - 1, KeyWindowMs, 2 * KeyWindowMs,
+	}).Draw(t, "plus"))
 	hold := rapid.IntRange(0, 4).Draw(t, "hold") == 0
 	w.a.Tick(w.now, hold)
 	w.b.Tick(w.now, hold)
@@ -104,7 +106,8 @@ func (w *keysTwin) cut(t *rapid.T) {
 	left := rapid.IntRange(0, 2).Draw(t, "pages")
 	done := w.a.EncodePages(func(key, value []byte) {
 		n := binary.BigEndian.Uint64(key)
-		if w.disk[n] = string(value); value == nil {
+		w.disk[n] = string(value)
+		if value == nil {
 			delete(w.disk, n)
 		}
 	}, func() bool { left--; return left >= 0 })

@@ -6,7 +6,16 @@ import (
 )
 
 func TestShareSettings(t *testing.T) {
-	for text, want := range map[string]int64{"P1DT2H3M4.5S": 93_784_500, "pt0s": 0, "P2D": 172_800_000, "P": -1, "PT": -1, "P1M": -1, "-PT1H": -1, "1h": -1} {
+	for text, want := range map[string]int64{
+		"P1DT2H3M4.5S": 93_784_500,
+		"pt0s":         0,
+		"P2D":          172_800_000,
+		"P":            -1,
+		"PT":           -1,
+		"P1M":          -1,
+		"-PT1H":        -1,
+		"1h":           -1,
+	} {
 		value := "by_duration:" + text
 		if ms, _ := ResetDuration(value); ms != max(want, 0) || (refuseReset(value) == nil) != (want >= 0) {
 			t.Errorf("%s: %d ms, %v", text, ms, refuseReset(value))

@@ -15,7 +15,8 @@ type embedded struct {
 }
 
 func (e *embedded) take(n int) []byte {
-	if e.bad = e.bad || n < 0 || n > len(e.b); e.bad {
+	e.bad = e.bad || n < 0 || n > len(e.b)
+	if e.bad {
 		return nil
 	}
 	taken := e.b[:n]

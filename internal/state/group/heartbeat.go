@@ -208,7 +208,8 @@ func (s *State) enter(now record.LogTime, c *Heartbeat, fx *Effects) HeartbeatRe
 		return HeartbeatReply{Err: ErrHeld}
 	}
 	s.setHold(g, hold{})
-	if err = g.admits(c, s.settings.MaxSize); err == nil && g.kind == Classic {
+	err = g.admits(c, s.settings.MaxSize)
+	if err == nil && g.kind == Classic {
 		err = s.upgrade(now, g, c.Known, fx)
 	}
 	if err != nil {

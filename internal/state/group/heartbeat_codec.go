@@ -17,13 +17,16 @@ func (c *Heartbeat) AppendTo(dst []byte) []byte {
 	}
 	dst = codec.AppendVarint(codec.AppendVarint(dst, c.Epoch), c.RebalanceTimeout)
 	dst = appendTopics(codec.AppendBool(dst, c.Resend), c.Known)
-	if dst = codec.AppendBool(dst, c.Topics != nil); c.Topics != nil {
+	dst = codec.AppendBool(dst, c.Topics != nil)
+	if c.Topics != nil {
 		dst = appendNames(dst, c.Topics)
 	}
-	if dst = codec.AppendBool(dst, c.Pattern != nil); c.Pattern != nil {
+	dst = codec.AppendBool(dst, c.Pattern != nil)
+	if c.Pattern != nil {
 		dst = codec.AppendBytes(dst, *c.Pattern)
 	}
-	if dst = codec.AppendBool(dst, c.Owned != nil); c.Owned != nil {
+	dst = codec.AppendBool(dst, c.Owned != nil)
+	if c.Owned != nil {
 		dst = c.Owned.append(dst)
 	}
 	return dst
@@ -51,7 +54,8 @@ func decodeHeartbeat(r *reader) *Heartbeat {
 func (c *Assign) AppendTo(dst []byte) []byte {
 	dst = codec.AppendVarint(codec.AppendBytes(append(dst, kindAssign), c.Group), c.Began)
 	dst = codec.AppendBytes(codec.AppendVarint(codec.AppendVarint(dst, c.After), c.Epoch), c.Assignor)
-	if dst = codec.AppendBool(dst, c.Topics != nil); c.Topics != nil {
+	dst = codec.AppendBool(dst, c.Topics != nil)
+	if c.Topics != nil {
 		dst = appendTopics(dst, c.Topics)
 	}
 	dst = codec.AppendUvarint(dst, uint(len(c.Targets)))
@@ -84,7 +88,8 @@ func (g *group) appendTarget(dst []byte) []byte {
 }
 
 func (g *group) loadTarget(r *reader) {
-	if g.kind = Type(r.Byte()); g.kind != Consumer && g.kind != Share {
+	g.kind = Type(r.Byte())
+	if g.kind != Consumer && g.kind != Share {
 		r.Fail("a group of type %d", g.kind)
 	}
 	t := g.restoredTarget()

@@ -44,7 +44,8 @@ func (g *group) claims() ([]claim, error) {
 		if !ok || !plain || g.protocolType != consumerType {
 			return nil, fmt.Errorf("%w: %.100q is a classic group with a protocol or an assignor of its own, and can be converted only when it is empty", ErrWrongType, g.id)
 		}
-		if all[i] = (claim{member: m, classicSubscription: sub}); !m.joined && !fault.On(fault.ForgetClaims) {
+		all[i] = claim{member: m, classicSubscription: sub}
+		if !m.joined && !fault.On(fault.ForgetClaims) {
 			all[i].given = given
 		}
 	}

@@ -104,7 +104,8 @@ func (s *State) eraseMissed(g *group, o *offset) {
 		s.untrack(g, t)
 	case g.missed[t] != nil:
 		s.touchMissed(g, t)
-		if delete(g.missed[t], o.partition); len(g.missed[t]) == 0 {
+		delete(g.missed[t], o.partition)
+		if len(g.missed[t]) == 0 {
 			delete(g.missed, t)
 		}
 	}
@@ -168,6 +169,11 @@ func appendMissedPage(dst []byte, counts map[int32]missedCount) []byte {
 func (g *group) loadMissed(t record.TopicID, r *reader) {
 	for r.Len() > 0 && r.Err() == nil {
 		partition := r.int32()
-		g.setMissed(t, partition, missedCount{count: r.Varint(0, math.MaxInt64), countedTo: r.offset(), at: r.time(), deletedBacklog: r.Varint(0, math.MaxInt64)})
+		g.setMissed(t, partition, missedCount{
+			count:          r.Varint(0, math.MaxInt64),
+			countedTo:      r.offset(),
+			at:             r.time(),
+			deletedBacklog: r.Varint(0, math.MaxInt64),
+		})
 	}
 }

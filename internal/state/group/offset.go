@@ -195,7 +195,8 @@ func (s *State) erase(g *group, o *offset) {
 
 // release decrements State.topics.
 func (s *State) release(t record.TopicID) {
-	if s.topics[t]--; s.topics[t] == 0 {
+	s.topics[t]--
+	if s.topics[t] == 0 {
 		delete(s.topics, t)
 	}
 }

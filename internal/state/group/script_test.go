@@ -57,7 +57,15 @@ type harness struct {
 
 func newHarness(t *testing.T) *harness {
 	t.Helper()
-	return &harness{t: t, s: New(), now: 1_000_000, term: 1, disk: map[string][]byte{}, shown: map[string]string{}, catalog: fixedCatalog{"t1": 4}}
+	return &harness{
+		t:       t,
+		s:       New(),
+		now:     1_000_000,
+		term:    1,
+		disk:    map[string][]byte{},
+		shown:   map[string]string{},
+		catalog: fixedCatalog{"t1": 4},
+	}
 }
 
 // run executes one script line and returns its output.

@@ -25,7 +25,8 @@ func Subscribed(protocolType string, metadata []byte) (topics []string, ok bool)
 	}
 	e := embedded{b: metadata}
 	e.int16()
-	if topics = e.names(); e.bad {
+	topics = e.names()
+	if e.bad {
 		return nil, false
 	}
 	return topics, true

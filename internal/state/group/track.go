@@ -84,7 +84,8 @@ func decodeBounds(r *reader) (all []Bounds) {
 
 // appendTo encodes t, which may be nil.
 func (t *trackedTopic) appendTo(dst []byte) []byte {
-	if dst = codec.AppendBool(dst, t != nil); t == nil {
+	dst = codec.AppendBool(dst, t != nil)
+	if t == nil {
 		return dst
 	}
 	dst = append(codec.AppendBytes(dst, t.name), byte(t.relation))
@@ -213,7 +214,8 @@ func (s *State) NewSubscriptions(group string) []string {
 		return nil
 	}
 	wanted, names := g.subscription(), map[string]struct{}{}
-	if maps.Copy(names, wanted.topics); wanted.target != nil {
+	maps.Copy(names, wanted.topics)
+	if wanted.target != nil {
 		for name := range wanted.target.byName {
 			names[name] = struct{}{}
 		}

@@ -165,7 +165,9 @@ var commands = map[string]func(*harness, *args) Command{
 			topic, rest, _ := strings.Cut(w, "/")
 			partition, end, _ := strings.Cut(rest, "@")
 			c.Topics = append(c.Topics, CommitTopic{
-				Topic: a.topic(topic), Name: topic, Partitions: []CommitPartition{{Partition: int32(a.number(partition)), Offset: record.Offset(a.number(end))}},
+				Topic:      a.topic(topic),
+				Name:       topic,
+				Partitions: []CommitPartition{{Partition: int32(a.number(partition)), Offset: record.Offset(a.number(end))}},
 			})
 		}
 		return c

@@ -78,7 +78,8 @@ func (s *State) Apply(now record.LogTime, cmd Command) (*Record, error) {
 	case *Step:
 		e := s.change(c.ID, c.Home)
 		e.progressed = now
-		if e.Progress.Add(c.Progress); len(e.Intent) == 0 {
+		e.Progress.Add(c.Progress)
+		if len(e.Intent) == 0 {
 			e.Intent, s.bytes = c.Intent, s.bytes+len(c.Intent)
 		}
 	case *Take:
@@ -204,7 +205,8 @@ func (e *entry) fields(f *codec.Fields) {
 func (s *State) RestorePage(key, value []byte) error {
 	var id ID
 	k, r := codec.NewReader(key), codec.NewReader(value)
-	if k.Fields(id.Fields); id.Number == 0 {
+	k.Fields(id.Fields)
+	if id.Number == 0 {
 		var floor uint64
 		r.Fields(func(f *codec.Fields) { codec.Uint(f, &floor) })
 		s.floors[id.Sender] = floor

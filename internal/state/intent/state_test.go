@@ -29,7 +29,8 @@ func (s *shard) expect(c Command, want any) {
 	got := ""
 	if err == nil {
 		var r *Record
-		if r, err = s.state.Apply(1000, c); r != nil {
+		r, err = s.state.Apply(1000, c)
+		if r != nil {
 			got = fmt.Sprintf("%d %v %s", r.Epoch, r.Progress, r.Intent)
 		}
 	}
@@ -42,7 +43,8 @@ func (s *shard) expect(c Command, want any) {
 func (s *shard) restore() {
 	s.state.Freeze()
 	s.state.EncodePages(func(key, value []byte) {
-		if s.disk[string(key)] = value; value == nil {
+		s.disk[string(key)] = value
+		if value == nil {
 			delete(s.disk, string(key))
 		}
 	}, func() bool { return true })
@@ -119,7 +121,9 @@ func TestAFullShardRefusesOnlyNewIntents(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, c := range []Command{step(first, 1, 2, "rest", 4), &Take{first}, &Fence{first, 3, 2}, &Confirm{first, 2}, &Clear{[]ID{first, second}}} {
+	for _, c := range []Command{
+		step(first, 1, 2, "rest", 4), &Take{first}, &Fence{first, 3, 2}, &Confirm{first, 2}, &Clear{[]ID{first, second}},
+	} {
 		f.Add(Encode(c))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

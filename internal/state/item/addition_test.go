@@ -81,7 +81,8 @@ func TestOverwriteIgnoresOnlyTheValue(t *testing.T) {
 	if _, err := overwrite(Put{Delete: true, Overwrite: &Overwrite{}}); !errors.Is(err, ErrChanged) {
 		t.Errorf("another expiry time: %v", err)
 	}
-	if old, err := overwrite(Put{Delete: true, Overwrite: &Overwrite{Ends: 50}}); err != nil || string(old.Value) != "3" || s.Get(setKey) != nil {
+	if old, err := overwrite(Put{Delete: true, Overwrite: &Overwrite{Ends: 50}}); err != nil ||
+		string(old.Value) != "3" || s.Get(setKey) != nil {
 		t.Errorf("deleting: %+v, %v", old, err)
 	}
 }

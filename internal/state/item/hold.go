@@ -103,7 +103,8 @@ func (s *State) expire(now record.LogTime, e *entry) {
 	default:
 		d.Members, next = s.Members(k), *old.Item
 	}
-	if d.addMissing(held.slice(0, held.len())); len(d.changed) > 0 && next.Live(now) {
+	d.addMissing(held.slice(0, held.len()))
+	if len(d.changed) > 0 && next.Live(now) {
 		s.storeSet(k, next, &d)
 	}
 }

@@ -42,7 +42,8 @@ func holdStep(t *testing.T, s *State, now record.LogTime, step string) record.Lo
 		if step == "other" {
 			c.Hold++
 		}
-		if c, err = DecodeEndHold(c.AppendTo(nil)); err == nil {
+		c, err = DecodeEndHold(c.AppendTo(nil))
+		if err == nil {
 			s.ApplyEndHold(now, c)
 		}
 	case "string":

@@ -351,7 +351,8 @@ func (s *State) overwrite(now record.LogTime, c *Put) (*Item, error) {
 func (s *State) nextVersion(k Key, mirror uint64) uint64 {
 	page.Touch(s.pages, k)
 	page.Touch(s.pages, Key{})
-	if s.last++; mirror != 0 {
+	s.last++
+	if mirror != 0 {
 		return s.last | copyVersion
 	}
 	return s.last
@@ -388,7 +389,8 @@ func (s *State) remove(e *entry) {
 	s.uncount(e)
 	t := e.key.table()
 	s.orders[t] = btree.Without(s.orders[t], e.key.position())
-	if delete(s.tables[t], e.key.Name); len(s.tables[t]) == 0 {
+	delete(s.tables[t], e.key.Name)
+	if len(s.tables[t]) == 0 {
 		delete(s.tables, t)
 		delete(s.sizes, t)
 		delete(s.orders, t)

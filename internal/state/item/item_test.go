@@ -75,7 +75,8 @@ func restart(t *testing.T, s *State, disk map[string]string) *State {
 // restore writes the frozen pages to the disk, and returns the state that the disk then holds.
 func restore(t *testing.T, s *State, disk map[string]string) *State {
 	s.EncodePages(func(k, v []byte) {
-		if disk[string(k)] = string(v); v == nil {
+		disk[string(k)] = string(v)
+		if v == nil {
 			delete(disk, string(k))
 		}
 	}, func() bool { return true })

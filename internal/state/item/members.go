@@ -135,7 +135,8 @@ func (m *Members) ranks(r *Range) (from, to int64) {
 		if to < 0 {
 			to += n
 		}
-		if to = min(to, n-1) + 1; r.Reverse {
+		to = min(to, n-1) + 1
+		if r.Reverse {
 			from, to = n-max(to, 0), n-from
 		}
 	} else {

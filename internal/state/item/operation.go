@@ -181,7 +181,8 @@ func (d *draft) run(op *Operation) (r Result) {
 		r.N = d.remove(d.slice(d.ranks(&op.Range)))
 	case Pop, List:
 		list := d.slice(d.ranks(&op.Range))
-		if r.Members = membersOf(list); op.Range.Reverse {
+		r.Members = membersOf(list)
+		if op.Range.Reverse {
 			slices.Reverse(r.Members)
 		}
 		if op.Kind == Pop {

@@ -14,7 +14,8 @@ func fill(tb testing.TB, members, perCommand int) {
 	c := adding(0, make([]Member, perCommand)...)
 	c.Key = setKey
 	for i := range members {
-		if c.Operations[0].Members[i%perCommand] = (Member{strconv.Itoa(i), random.Float64()}); (i+1)%perCommand > 0 {
+		c.Operations[0].Members[i%perCommand] = Member{strconv.Itoa(i), random.Float64()}
+		if (i+1)%perCommand > 0 {
 			continue
 		}
 		if _, err := s.ApplySet(1, &c); err != nil {

@@ -143,7 +143,8 @@ func TestSortedSets(t *testing.T) {
 		if _, err := logged(t, s, 600, SetCommand{Operations: []Operation{{Kind: RemoveRange, Range: everything}}}); err != nil {
 			t.Fatal(err)
 		}
-		if restart(t, s, disk); s.Bytes() != 0 || len(disk) != 1 {
+		restart(t, s, disk)
+		if s.Bytes() != 0 || len(disk) != 1 {
 			t.Errorf("seed %d: %d bytes and %d pages are left", seed, s.Bytes(), len(disk))
 		}
 	}
@@ -152,7 +153,8 @@ func TestSortedSets(t *testing.T) {
 // overwrite gives the set an expiry time, which it returns, or replaces it by a value that expires, or deletes it.
 func overwrite(t *testing.T, s *State, now record.LogTime, model setModel, how int) record.LogTime {
 	put := &Put{Key: setKey, Was: s.Get(setKey).Version, Ends: now + 1, Delete: how == 2}
-	if put.KeepMembers = how == 0; put.KeepMembers {
+	put.KeepMembers = how == 0
+	if put.KeepMembers {
 		put.Ends += 10
 	} else {
 		clear(model)
@@ -183,7 +185,10 @@ func TestAFullSetRefusesWholeCommands(t *testing.T) {
 			t.Errorf("got %v and %+v, want %v and %+v", err, s.Get(setKey).Set, want, full.Set)
 		}
 	}
-	for what, c := range map[string]SetCommand{"a new score": adding(0, Member{large + "100", 2}), "putting back": adding(PutBack, Member{large, 1})} {
+	for what, c := range map[string]SetCommand{
+		"a new score":  adding(0, Member{large + "100", 2}),
+		"putting back": adding(PutBack, Member{large, 1}),
+	} {
 		if _, err := logged(t, s, 1, c); err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -208,8 +213,13 @@ func TestOwnersOfSets(t *testing.T) {
 // The formats are those of docs/format/item.md.
 func TestFormatsOfSets(t *testing.T) {
 	s, disk, key, two := New(), map[string]string{}, "\x00\x01t\x01z", "\x80\x80\x80\x80\x80\x80\x80\x80\x40"
-	c := &SetCommand{Key: setKey, MaxResult: 1, Operations: []Operation{{Kind: Add, Flags: OnlyNew, Members: []Member{{"a", 2}}}, {Kind: Count, Range: everything}}}
-	want := "\x04" + key + "\x00\x00\x02" + "\x02" + "\x01\x01\x01\x01a" + two + "\x06\x00\x00" + "\x00" + "\x00\x00\x00\x00" + "\x01\x00\x00\x00" + "\x00\x00\x01"
+	c := &SetCommand{
+		Key:        setKey,
+		MaxResult:  1,
+		Operations: []Operation{{Kind: Add, Flags: OnlyNew, Members: []Member{{"a", 2}}}, {Kind: Count, Range: everything}},
+	}
+	want := "\x04" + key + "\x00\x00\x02" + "\x02" + "\x01\x01\x01\x01a" + two + "\x06\x00\x00" +
+		"\x00" + "\x00\x00\x00\x00" + "\x01\x00\x00\x00" + "\x00\x00\x01"
 	if got := string(c.AppendTo(nil)); got != want {
 		t.Errorf("the command is %q, want %q", got, want)
 	}
@@ -239,13 +249,15 @@ func TestScan(t *testing.T) {
 	}
 	for cursor, pages := int64(0), 0; cursor != 0 || pages == 0; pages++ {
 		c := adding(0, Member{fmt.Sprint("passing", pages), 0})
-		c.Operations = append(c.Operations, Operation{Kind: Scan, Range: Range{Offset: cursor, Count: 7}}, Operation{Kind: Pop, Range: Range{Count: 1}})
+		c.Operations = append(c.Operations, Operation{Kind: Scan, Range: Range{Offset: cursor, Count: 7}},
+			Operation{Kind: Pop, Range: Range{Count: 1}})
 		results, err := logged(t, s, 1, c)
 		if err != nil || len(results[1].Members) > 7 {
 			t.Fatal(results, err)
 		}
 		for _, m := range results[1].Members {
-			if cursor = results[1].N; m.Score == 1 {
+			cursor = results[1].N
+			if m.Score == 1 {
 				got[m.Name] = true
 			}
 		}

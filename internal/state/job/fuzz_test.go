@@ -23,5 +23,6 @@ func FuzzCatalogPage(f *testing.F) {
 }
 
 func FuzzTaskPage(f *testing.F) {
-	roundtrip.FuzzPage(f, func() *Tasks { return NewTasks(1) }, pageVersion, []byte{pageShard}, []byte{pageReceipt, 1, 2}, []byte{pageTask, 1, 0})
+	roundtrip.FuzzPage(f, func() *Tasks { return NewTasks(1) }, pageVersion,
+		[]byte{pageShard}, []byte{pageReceipt, 1, 2}, []byte{pageTask, 1, 0})
 }

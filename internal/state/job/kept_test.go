@@ -18,7 +18,8 @@ func TestCommitLeavesOutWhatIsUnchanged(t *testing.T) {
 	s, logs, key := NewTasks(1), fakeLogs{}, Key{9, 0}
 	apply := func(c TaskCommand) (size int, err error) {
 		logged := c.AppendTo(nil)
-		if c, err = DecodeTaskCommand(logged); err == nil {
+		c, err = DecodeTaskCommand(logged)
+		if err == nil {
 			_, err = s.Apply(c, logs)
 		}
 		return len(logged), err
@@ -36,7 +37,8 @@ func TestCommitLeavesOutWhatIsUnchanged(t *testing.T) {
 		c := &Commit{Key: key, Epoch: 1, Sequence: n + 1}
 		c.Position, c.Kept = Shorten(bytes.Clone(position), previous)
 		size, err := apply(c)
-		if previous = position; err != nil || !bytes.Equal(s.tasks[key].Position, position) || steady && size > 100 {
+		previous = position
+		if err != nil || !bytes.Equal(s.tasks[key].Position, position) || steady && size > 100 {
 			t.Fatalf("commit %d has %d bytes, keeps %+v, and must give its position: %v", n, size, c.Kept, err)
 		}
 	}

@@ -329,7 +329,8 @@ func (s *Tasks) dropOutboxes(p *Progress, logs Logs) {
 			kept = append(kept, o)
 		}
 	}
-	if p.Outboxes = kept; len(kept) == 0 {
+	p.Outboxes = kept
+	if len(kept) == 0 {
 		delete(s.tasks, p.Key)
 	}
 }

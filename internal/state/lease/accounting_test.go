@@ -131,7 +131,8 @@ func TestLedgerIsCheckpointed(t *testing.T) {
 	h.set = h.s.Lookup(1)
 	wantAccount(t, h, "3 received, 0 held, 0 acknowledged, complete from 0\n3 purged\n[0 2] purged\n")
 	h.s.Drop(1)
-	if save(); len(disk) != 1 {
+	save()
+	if len(disk) != 1 {
 		t.Errorf("%d pages are left, want only that of StartAccounting", len(disk))
 	}
 }

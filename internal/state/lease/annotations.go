@@ -84,7 +84,8 @@ func (s *State) dropAnnotations(set *Set, lo, hi record.Offset) {
 		page.Touch(s.pages, pageKey{pageAnnotations, set.id, uint64(set.annotated[to].Offset)})
 		s.annotationBytes -= set.annotated[to].size()
 	}
-	if set.annotated = slices.Delete(set.annotated, from, to); len(set.annotated) == 0 {
+	set.annotated = slices.Delete(set.annotated, from, to)
+	if len(set.annotated) == 0 {
 		set.annotated = nil
 	}
 }

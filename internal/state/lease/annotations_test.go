@@ -58,7 +58,8 @@ func TestFormatOfAnnotations(t *testing.T) {
 				got = hex.EncodeToString(v)
 			}
 		}, func() bool { return true })
-		if h.s.Drop(1); got != want || h.s.AnnotationBytes() != 0 {
+		h.s.Drop(1)
+		if got != want || h.s.AnnotationBytes() != 0 {
 			t.Errorf("the page is %q, want %q; %d bytes outlast the set", got, want, h.s.AnnotationBytes())
 		}
 	}

@@ -58,7 +58,8 @@ func TestLettersArriveOnce(t *testing.T) {
 	s.Drop(9)
 	s.Arrived(8, 1, 1)
 	s.Drop(8)
-	if saved(t, s, disk); len(disk) != 0 {
+	saved(t, s, disk)
+	if len(disk) != 0 {
 		t.Errorf("%d pages of what is gone", len(disk))
 	}
 }

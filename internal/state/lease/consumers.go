@@ -123,7 +123,8 @@ func (c *consumers) remove(x *Consumer) {
 		return
 	}
 	x.class.remove(x)
-	if x.class.members--; x.class.members == 0 {
+	x.class.members--
+	if x.class.members == 0 {
 		c.classes = slices.DeleteFunc(c.classes, func(k *class) bool { return k == x.class })
 	}
 	x.class = nil

@@ -373,7 +373,8 @@ func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 		return Grant{}, false
 	}
 	g := d.grant(w, f)
-	if g.Consumer = c; c == nil {
+	g.Consumer = c
+	if c == nil {
 		g.Consumer = d.consumers.pick()
 		d.consumers.served(g.Consumer)
 	}

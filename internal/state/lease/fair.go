@@ -101,7 +101,8 @@ func (d *Dispatcher) fairRelease(o record.Offset) {
 	x := &d.fair
 	if tenant, ok := x.tenantOf[o]; ok {
 		delete(x.tenantOf, o)
-		if x.inFlight[tenant]--; x.inFlight[tenant] == 0 {
+		x.inFlight[tenant]--
+		if x.inFlight[tenant] == 0 {
 			delete(x.inFlight, tenant)
 		}
 	}

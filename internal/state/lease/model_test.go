@@ -233,7 +233,8 @@ func (r *modelRun) describe(set *Set) string {
 	for _, p := range set.ttls.pages {
 		ttls += fmt.Sprint(" ", p.number, p.first, p.from, p.changes)
 	}
-	return fmt.Sprint(set.firstUnsettled, set.next, set.settled, set.held, set.bytes, set.marks, ttls, set.deadLettering.list, set.deadLettering.next, chunks)
+	return fmt.Sprint(set.firstUnsettled, set.next, set.settled, set.held, set.bytes,
+		set.marks, ttls, set.deadLettering.list, set.deadLettering.next, chunks)
 }
 
 func (r *modelRun) reload() *State {

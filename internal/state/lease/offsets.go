@@ -129,7 +129,8 @@ func (b *bitmap) next(o uint16, flip uint64) (uint16, bool) {
 	i := int(o / 64)
 	w := (b.words[i] ^ flip) >> (o % 64) << (o % 64)
 	for w == 0 {
-		if i++; i == len(b.words) {
+		i++
+		if i == len(b.words) {
 			return 0, false
 		}
 		w = b.words[i] ^ flip
@@ -150,7 +151,8 @@ func (b *bitmap) set(lo, hi uint16, on bool) (n int) {
 			mask &= ^uint64(0) >> (63 - hi%64)
 		}
 		was := b.words[i]
-		if b.words[i] |= mask; !on {
+		b.words[i] |= mask
+		if !on {
 			b.words[i] = was &^ mask
 		}
 		n += bits.OnesCount64(was ^ b.words[i])

@@ -270,7 +270,9 @@ func parseKey(key []byte) (k pageKey, ok bool) {
 	k.kind = key[0]
 	switch {
 	case !k.numbered() && len(key) == 9:
-	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDeadLettering || k.kind == pageTimedLeases || k.kind == pageAnnotations) && len(key) == 17:
+	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDeadLettering ||
+		k.kind == pageTimedLeases || k.kind == pageAnnotations) &&
+		len(key) == 17:
 		k.chunk = binary.BigEndian.Uint64(key[9:])
 	default:
 		return k, false

@@ -30,7 +30,8 @@ func (d *Dispatcher) Take(limit int) Change {
 		Settled: cut(&d.unreported.Settled, limit), Marks: cut(&d.unreported.Marks, limit),
 		TimedLeases: cut(&d.unreported.TimedLeases, limit), Term: d.term,
 	}
-	if d.takeAnnotations(&c, limit); len(d.unreported.Annotated) == 0 { // an outcome must not overtake its annotations
+	d.takeAnnotations(&c, limit)
+	if len(d.unreported.Annotated) == 0 { // an outcome must not overtake its annotations
 		c.Returned = cut(&d.unreported.Returned, limit)
 	}
 	if len(d.unreported.Annotated)+len(d.unreported.Returned) == 0 { // a dead letter shows the record's earlier returns
@@ -177,7 +178,8 @@ func (d *Dispatcher) Free(n uint8, o record.Offset) {
 	}
 	n = min(n, uint8(len(d.levels)-1))
 	fresh := d.set.Attempts(o) == 0
-	if l := &d.levels[n]; fresh && l.cursor <= o && o < min(l.deliveredBefore, d.txns.admitted) && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {
+	l := &d.levels[n]
+	if fresh && l.cursor <= o && o < min(l.deliveredBefore, d.txns.admitted) && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {
 		l.cursor = o + 1 // otherwise the scan would flag the record as redelivered
 	}
 	d.requeue(n, o, fresh)

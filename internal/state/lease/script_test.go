@@ -150,7 +150,14 @@ func (h *harness) begin(w []string) {
 	s.InFlightLimit = int32(number(w, "inflight", 0))
 	s.Retry = Retry{First: number(w, "retry", 0), Factor: 2000, Cap: 1000}
 	s.MessageTTL = number(w, "ttl", -1)
-	*h = harness{t: h.t, s: New(nil), now: 1000, levels: map[record.Offset]uint8{}, keys: map[record.Offset]string{}, timedLeases: map[string]ID{}}
+	*h = harness{
+		t:           h.t,
+		s:           New(nil),
+		now:         1000,
+		levels:      map[record.Offset]uint8{},
+		keys:        map[record.Offset]string{},
+		timedLeases: map[string]ID{},
+	}
 	h.set = h.s.Define(1, 0, &s)
 	h.open()
 }
@@ -311,5 +318,6 @@ func (h *harness) effects() string {
 }
 
 func (h *harness) state() string {
-	return fmt.Sprintf("floor %d next %d, %d ready, %d leased, %d held\n", h.set.FirstUnsettled(), h.set.Next(), h.d.Ready(), h.d.Leased(), h.set.Held())
+	return fmt.Sprintf("floor %d next %d, %d ready, %d leased, %d held\n",
+		h.set.FirstUnsettled(), h.set.Next(), h.d.Ready(), h.d.Leased(), h.set.Held())
 }

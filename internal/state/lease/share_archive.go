@@ -35,7 +35,8 @@ func (s *Shares) redrive(x *Share) int64 {
 		s.sets.chunk(x.archive, k) // marks its page as changed
 		delete(x.archive.chunks, k)
 	}
-	if x.archive.held = 0; n > 0 && s.sets.accounting {
+	x.archive.held = 0
+	if n > 0 && s.sets.accounting {
 		s.sets.changeLedger(x.set).Redrive(n, x.set.next)
 	}
 	return n
@@ -67,7 +68,8 @@ func (s *Shares) seek(c *SeekShare, changed func(*Share)) error {
 	}
 	x := s.Lookup(c.ShareKey)
 	for _, r := range archived {
-		if r = (Range{max(r.First, start, to-maxRedriveDistance), min(r.Last, to-1)}); r.First <= r.Last {
+		r = Range{max(r.First, start, to-maxRedriveDistance), min(r.Last, to-1)}
+		if r.First <= r.Last {
 			x.archive.firstUnsettled = min(x.archive.firstUnsettled, r.First) // open has marked the set as changed
 			s.sets.holdRange(x.archive, r)
 		}

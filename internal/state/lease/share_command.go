@@ -255,7 +255,8 @@ func DecodeShareCommand(b []byte) (c ShareCommand, err error) {
 		for range r.Count(maxItems, 2) {
 			settle.Deliveries = append(settle.Deliveries, ReadDelivery(&r.Reader))
 		}
-		if c = settle; len(settle.Deliveries) == 0 {
+		c = settle
+		if len(settle.Deliveries) == 0 {
 			r.Fail("no deliveries")
 		}
 	case shareDrop:

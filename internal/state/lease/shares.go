@@ -264,12 +264,14 @@ func (s *Shares) drop(x *Share, changed func(*Share)) {
 	s.sets.Drop(x.archive.id)
 	deadline.Remove(&s.locking, x)
 	delete(s.byID, x.id)
-	if delete(s.byGroup[x.key.Group], x.key.Partition); len(s.byGroup[x.key.Group]) == 0 {
+	delete(s.byGroup[x.key.Group], x.key.Partition)
+	if len(s.byGroup[x.key.Group]) == 0 {
 		delete(s.byGroup, x.key.Group)
 	}
 	list := s.byPartition[x.key.Partition]
 	i, _ := slices.BinarySearchFunc(list, x, compareShares)
-	if s.byPartition[x.key.Partition] = slices.Delete(list, i, i+1); len(list) == 1 {
+	s.byPartition[x.key.Partition] = slices.Delete(list, i, i+1)
+	if len(list) == 1 {
 		delete(s.byPartition, x.key.Partition)
 	}
 	changed(x)
@@ -296,7 +298,8 @@ func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 		// logged state must not change, because a replica restored from a checkpoint has the
 		// exact time and does not visit the share now.
 		x := deadline.First(&s.locking)
-		if s.watchLocks(x); x.check <= now {
+		s.watchLocks(x)
+		if x.check <= now {
 			_ = s.update(x, changed, func(x *Share) { // x is not nil
 				s.releaseLocks(now, x, func(l *lock) bool { return l.until <= now })
 			})

@@ -72,7 +72,8 @@ func (m *shareModel) someRange() (Range, []modelRecord) {
 
 func (m *shareModel) fail(r *modelRecord, rejected bool) {
 	r.member, r.until = "", 0
-	switch r.failures++; {
+	r.failures++
+	switch {
 	case r.done:
 	case rejected || r.failures > m.settings.DeliveryLimit:
 		r.deadLettering, r.done, r.dead = m.settings.DeadLetter, !m.settings.DeadLetter, !m.settings.DeadLetter
@@ -89,7 +90,13 @@ func (m *shareModel) take(member string) {
 			r.member, r.until, want[span.First+record.Offset(i)] = member, m.now+100, r.failures+1
 		}
 	}
-	for _, a := range m.apply(&Exchange{Share: m.share().id, Member: member, LockMs: 100, Settings: &m.settings, Take: []Range{span}}).Acquired {
+	for _, a := range m.apply(&Exchange{
+		Share:    m.share().id,
+		Member:   member,
+		LockMs:   100,
+		Settings: &m.settings,
+		Take:     []Range{span},
+	}).Acquired {
 		for o := a.First; o <= a.Last; o++ {
 			got[o] = a.Delivery
 		}
@@ -152,7 +159,9 @@ func (m *shareModel) step() {
 		m.each(func(r *modelRecord) bool { return r.member == member }, func(r *modelRecord) { m.fail(r, false) })
 	case n < 91:
 		m.apply(&SettleLetters{Share: m.share().id, Through: 1 << 40})
-		m.each(func(r *modelRecord) bool { return r.deadLettering }, func(r *modelRecord) { r.deadLettering, r.dead, r.done = false, !r.done, true })
+		m.each(func(r *modelRecord) bool { return r.deadLettering }, func(r *modelRecord) {
+			r.deadLettering, r.dead, r.done = false, !r.done, true
+		})
 	case n < 92:
 		want := m.each(func(r *modelRecord) bool { return r.dead }, func(r *modelRecord) { *r = modelRecord{} })
 		if got := m.apply(&RedriveShares{"g"}).Redriven; got != want {
@@ -191,7 +200,8 @@ func (m *shareModel) checkpoint() {
 	for i, s := range m.replicas {
 		s.Freeze()
 		s.EncodePages(func(key, value []byte) {
-			if m.disks[i][string(key)] = value; value == nil {
+			m.disks[i][string(key)] = value
+			if value == nil {
 				delete(m.disks[i], string(key))
 			}
 		}, func() bool { return true })
@@ -251,13 +261,15 @@ func TestSharesAgainstModel(t *testing.T) {
 		}
 		m.apply(&OpenShare{ShareKey: modelKey})
 		for i := range 600 {
-			if m.step(); i%100 == 99 {
+			m.step()
+			if i%100 == 99 {
 				m.rewind(m.now / 2)
 			}
 			m.checkProgress()
 		}
 		m.apply(&DropShares{Group: "g"})
-		if m.checkpoint(); len(m.disks[0]) != 1 {
+		m.checkpoint()
+		if len(m.disks[0]) != 1 {
 			t.Fatalf("seed %d: a dropped share leaves pages: %q", seed, m.disks[0])
 		}
 	}
@@ -267,8 +279,14 @@ func TestSharesAgainstModel(t *testing.T) {
 func FuzzShareCommand(f *testing.F) {
 	take := &Exchange{Share: 2, Member: "a", LockMs: 10, Skip: []Range{{0, 1}}, Take: []Range{{2, 9}, {20, 9000}}}
 	for _, c := range []ShareCommand{
-		take, &OpenShare{modelKey, 5, true}, &ReleaseLocks{2, "a"}, &SettleLetters{2, 1, nil}, &SettleLetters{2, 1, []Delivery{DeliveredTo(9)}}, &RedriveShares{"g"},
-		&DropShares{"g", []record.PartitionID{7}}, &SeekShare{modelKey, 5},
+		take,
+		&OpenShare{modelKey, 5, true},
+		&ReleaseLocks{2, "a"},
+		&SettleLetters{2, 1, nil},
+		&SettleLetters{2, 1, []Delivery{DeliveredTo(9)}},
+		&RedriveShares{"g"},
+		&DropShares{"g", []record.PartitionID{7}},
+		&SeekShare{modelKey, 5},
 		&Exchange{Share: 2, Member: "a", Settings: &ShareSettings{}, Acks: []Ack{{Range{2, 3}, AckReject}, {Range{5, 5}, AckRenew}}},
 	} {
 		f.Add(c.AppendTo(nil))

@@ -310,7 +310,8 @@ func (r *Retry) delay(o record.Offset, n int32) int64 {
 			break
 		}
 	}
-	if d = min(d, MaxTime); r.Cap > 0 {
+	d = min(d, MaxTime)
+	if r.Cap > 0 {
 		d = min(d, r.Cap)
 	}
 	if r.Jitter > 0 && d > 0 {

@@ -70,7 +70,8 @@ func (r *reader) timedLeaseChange(x *TimedLeaseChange) {
 		x.New, x.Owner, x.For = r.Uvarint(math.MaxUint64), r.String(maxOwner), r.long()
 		x.Priority, x.Group, x.Size = r.Byte(), r.Uvarint(math.MaxUint64), int32(r.Varint(0, math.MaxInt32))
 	case Settle:
-		if x.Outcome = Outcome(r.Byte()); x.Outcome >= outcomes {
+		x.Outcome = Outcome(r.Byte())
+		if x.Outcome >= outcomes {
 			r.Fail("unknown outcome %d", x.Outcome)
 		}
 	case Extend:

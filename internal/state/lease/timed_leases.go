@@ -154,7 +154,8 @@ func (s *State) dropTimedLease(set *Set, o record.Offset) {
 	if i, ok := p.find(o); ok {
 		s.touchTimedLeases(set, k)
 		set.timedLeases.count(&p.list[i], -1)
-		if p.list = slices.Delete(p.list, i, i+1); len(p.list) == 0 {
+		p.list = slices.Delete(p.list, i, i+1)
+		if len(p.list) == 0 {
 			delete(set.timedLeases.pages, k)
 		}
 	}
@@ -284,7 +285,8 @@ func (s *State) endTimedLease(set *Set, l TimedLease, v Outcome, fx *Effects) {
 
 // subtractBytes subtracts the body sizes of settled or dead records.
 func (s *Set) subtractBytes(bytes int64) {
-	if s.bytes -= bytes; s.bytes < 0 || s.Unsettled() == 0 {
+	s.bytes -= bytes
+	if s.bytes < 0 || s.Unsettled() == 0 {
 		s.clamped, s.bytes = s.clamped-s.bytes, 0
 	}
 }

@@ -59,7 +59,8 @@ func (d *Dispatcher) Admitted() record.Offset { return d.txns.admitted }
 // Set.Next.
 func (d *Dispatcher) Admit(to record.Offset, gaps []Gap) {
 	for _, g := range gaps {
-		if g.First = d.set.nextUnsettled(g.First); g.First > g.Last {
+		g.First = d.set.nextUnsettled(g.First)
+		if g.First > g.Last {
 			continue
 		}
 		d.txns.gaps = append(d.txns.gaps, g.Range)

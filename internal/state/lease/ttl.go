@@ -160,7 +160,8 @@ func (s *State) changesOf(set *Set, p *ttlPage) ([]ttlChange, error) {
 		return nil, fmt.Errorf("reading times to live of partition %d: %w", set.id, err)
 	}
 	if found.first != p.first || found.from != p.from || !found.full() {
-		return nil, fmt.Errorf("%w: page %d with times to live of partition %d is not the one that was written", codec.ErrMalformed, p.number, set.id)
+		return nil, fmt.Errorf("%w: page %d with times to live of partition %d is not the one that was written",
+			codec.ErrMalformed, p.number, set.id)
 	}
 	t.cached, t.cachedPage = found.changes, p.number
 	return t.cached, nil

@@ -127,7 +127,8 @@ func TestTimesToLiveLeaveMemory(t *testing.T) {
 		t.Errorf("%d pages are left", len(r.disk))
 	}
 	r.s.Drop(7)
-	if r.checkpoint(func() {}); len(r.disk) != 0 {
+	r.checkpoint(func() {})
+	if len(r.disk) != 0 {
 		t.Errorf("%d pages of a set that is gone", len(r.disk))
 	}
 }

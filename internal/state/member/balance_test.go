@@ -28,7 +28,8 @@ func newBusyCluster(t *testing.T, seed uint64, shards int, racks string) *busyCl
 		f.Topics, f.LeastLoad = c.topics, 4<<20
 		for _, id := range f.Shards[1:] {
 			g, written := f.Groups[id], uint64(c.written[id]*(1+c.noise*(2*c.rng.Float64()-1)))
-			if g.Load = (Load{Known: true, Complete: true, Written: written, Read: written}); c.amend != nil {
+			g.Load = Load{Known: true, Complete: true, Written: written, Read: written}
+			if c.amend != nil {
 				c.amend(id, &g)
 			}
 			f.Groups[id] = g
@@ -103,12 +104,14 @@ func TestGrowingSpreadsALoneTopic(t *testing.T) {
 		racks := []string{"---", "abc"}[seed%2]
 		c := newBusyCluster(t, seed, []int{8, 16, 16}[seed%3], racks)
 		in := c.addTopic(6, float64(seed%5)*float64(20<<20))
-		if joining(racks[:1])(c.cluster); seed%4 < 2 {
+		joining(racks[:1])(c.cluster)
+		if seed%4 < 2 {
 			c.settle()
 		}
 		joining(racks[1:])(c.cluster)
 		c.settle()
-		if replicas, _ := c.sums(func(id record.ShardID) float64 { return float64(in[id]) }); slices.Min(replicas) < 2 || slices.Max(replicas) > 4 {
+		replicas, _ := c.sums(func(id record.ShardID) float64 { return float64(in[id]) })
+		if slices.Min(replicas) < 2 || slices.Max(replicas) > 4 {
 			t.Errorf("seed %d: the nodes have %v of the topic's replicas", seed, replicas)
 		}
 	}
@@ -161,7 +164,8 @@ func TestStepsForLoadWait(t *testing.T) {
 		"the load is low": func(_ record.ShardID, g *GroupFacts) { g.Load.Written, g.Load.Read = g.Load.Written>>10, 0 },
 	} {
 		c := hotNode(t)
-		if c.amend = amend; c.steps(5) > 0 {
+		c.amend = amend
+		if c.steps(5) > 0 {
 			t.Errorf("%s, and the planner does not wait: %s", name, c.log[len(c.log)-2:])
 		}
 	}
@@ -199,7 +203,8 @@ func TestLargeShardsAreSpread(t *testing.T) {
 		clear(f.Nodes) // the disks have room
 	}
 	c.settle()
-	if c.written = large; c.moves[ForLoad] == 0 {
+	c.written = large
+	if c.moves[ForLoad] == 0 {
 		t.Fatal("nothing has moved")
 	}
 	if bytes, _ := c.busiest(); bytes > 1.25 {

@@ -232,7 +232,8 @@ func (c *cluster) counts(match func(*Placement) bool) (replicas, leads []int) {
 		voting, leading := 0, 0
 		for _, id := range c.groups()[1:] {
 			if p := c.now().Placement(id); match(p) && slices.Contains(p.Voters, n.ID) {
-				if voting++; p.Preferred(id) == n.ID {
+				voting++
+				if p.Preferred(id) == n.ID {
 					leading++
 				}
 			}

@@ -77,7 +77,8 @@ type (
 	// shard's without a gap. It needs MovableReplicas. Errors: ErrStale, ErrTooMany, ErrInvalid.
 	AddShards struct{ Places []Place }
 
-	// SetRetiring asks the planner to empty and retire a node, or cancels that. It needs MovableReplicas. Errors: ErrUnknownNode, ErrRetired, or ErrInvalid if fewer than three nodes would stay.
+	// SetRetiring asks the planner to empty and retire a node, or cancels that. It needs MovableReplicas. Errors:
+	// ErrUnknownNode, ErrRetired, or ErrInvalid if fewer than three nodes would stay.
 	SetRetiring struct {
 		Node     record.NodeID
 		Retiring bool

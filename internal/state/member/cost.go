@@ -31,7 +31,8 @@ type topicShare struct {
 func (p *planner) weigh() {
 	data, known, bytes, replicaLoad, leaderLoad := p.groups[1:], 0.0, 0.0, 0.0, 0.0
 	for _, g := range data {
-		if bytes += float64(g.Bytes); g.Load.Known {
+		bytes += float64(g.Bytes)
+		if g.Load.Known {
 			known, replicaLoad, leaderLoad = known+1, replicaLoad+g.Load.replica(), leaderLoad+g.Load.leader()
 		}
 	}
@@ -43,7 +44,8 @@ func (p *planner) weigh() {
 				g.replica.topics = append(g.replica.topics, topicShare{i, float64(n)})
 			}
 		}
-		if g.lead = g.replica; p.f.LeastLoad == 0 {
+		g.lead = g.replica
+		if p.f.LeastLoad == 0 {
 			continue
 		}
 		asReplica, asLeader := replicaLoad, leaderLoad // a shard that has no measurement is typical, not idle

@@ -31,7 +31,8 @@ func (p *planner) relieve(from *host, least uint64) {
 		if fault.On(fault.RepairFillsTarget) {
 			q.percent <<= 16
 		}
-		if to, o = p.find(&q); to != nil {
+		to, o = p.find(&q)
+		if to != nil {
 			p.begin(g, from.ID, to, ForDisk)
 			return
 		}

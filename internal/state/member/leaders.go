@@ -89,7 +89,8 @@ func (l *leaders) passOn(from record.NodeID, plain *weight) bool {
 				if _, seen := gains[v]; seen || g.set != plain.set {
 					continue
 				}
-				if gains[v], queue = g, append(queue, v); gainOf(plain, l.count[from], l.count[v]).byCounts() && l.passAlong(gains, v) {
+				gains[v], queue = g, append(queue, v)
+				if gainOf(plain, l.count[from], l.count[v]).byCounts() && l.passAlong(gains, v) {
 					return true
 				}
 			}

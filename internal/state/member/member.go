@@ -128,7 +128,8 @@ func (s *Snapshot) index() {
 		if n.Retired {
 			continue
 		}
-		if s.current = append(s.current, n); !n.Gateway {
+		s.current = append(s.current, n)
+		if !n.Gateway {
 			origins[s.origin(id)] = true
 		}
 	}

@@ -163,7 +163,8 @@ func (p *planner) spreadOverRacks() {
 			q.least.largest--
 			to, o := p.find(&q)
 			if to != nil {
-				if o = p.hindered(g, from.ID); o == "" {
+				o = p.hindered(g, from.ID)
+				if o == "" {
 					p.begin(g, from.ID, to, ForRacks)
 					break
 				}

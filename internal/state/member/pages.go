@@ -132,7 +132,11 @@ func (p *Placement) appendTo(dst []byte) []byte {
 
 func readPlacement(r *codec.Reader) *Placement {
 	p := &Placement{
-		Revision: uint32(r.Uvarint(math.MaxUint32)), Voters: ReadNodes(r), Learners: ReadNodes(r), former: ReadNodes(r), again: map[record.NodeID]uint32{},
+		Revision: uint32(r.Uvarint(math.MaxUint32)),
+		Voters:   ReadNodes(r),
+		Learners: ReadNodes(r),
+		former:   ReadNodes(r),
+		again:    map[record.NodeID]uint32{},
 	}
 	for range r.Count(math.MaxInt32, 2) {
 		n := readNode(r)

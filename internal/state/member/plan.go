@@ -204,7 +204,8 @@ func newPlanner(s *Snapshot, f *Facts) *planner {
 	holders, silent := 0, 0
 	for _, h := range p.nodes {
 		if h.replicas.total > 0 || h.exiting {
-			if holders++; h.Silent > 0 {
+			holders++
+			if h.Silent > 0 {
 				silent++
 			}
 		}
@@ -264,7 +265,14 @@ func (p *planner) put(g *group, voters, learners []record.NodeID, leader record.
 		leader = 0
 	}
 	g.planned = true
-	p.out.Commands = append(p.out.Commands, &Place{Shard: g.id, After: g.Revision, Voters: voters, Learners: learners, Leader: leader, Move: m})
+	p.out.Commands = append(p.out.Commands, &Place{
+		Shard:    g.id,
+		After:    g.Revision,
+		Voters:   voters,
+		Learners: learners,
+		Leader:   leader,
+		Move:     m,
+	})
 }
 
 // nonVoters returns all nodes, gateways too, except the given ones.

@@ -231,7 +231,8 @@ func TestPlans(t *testing.T) {
 			for _, step := range p.steps {
 				step(c)
 			}
-			if c.settle(); c.String() != p.want {
+			c.settle()
+			if c.String() != p.want {
 				t.Errorf("got  %s\nwant %s", c, p.want)
 			}
 		})
@@ -267,7 +268,8 @@ func TestRequests(t *testing.T) {
 			cmd, err := c.now().PlanMove(c.facts(), shard, from, to)
 			if err == nil {
 				c.apply(cmd)
-				if c.settle(); c.now().Placement(shard).Keeps(from) || !slices.Contains(c.now().Placement(shard).Voters, to) {
+				c.settle()
+				if c.now().Placement(shard).Keeps(from) || !slices.Contains(c.now().Placement(shard).Voters, to) {
 					c.failf("shard %d has not moved", shard)
 				}
 			}
@@ -405,14 +407,16 @@ func hundredNodes(t testing.TB) *cluster {
 
 func TestHundredNodesLoseARack(t *testing.T) {
 	c := hundredNodes(t)
-	if c.checkEven(1); len(c.groups()) != 257 {
+	c.checkEven(1)
+	if len(c.groups()) != 257 {
 		t.Fatalf("%d groups", len(c.groups()))
 	}
 	for n := record.NodeID(5); n <= 100; n += 5 {
 		c.silent[n] = 25 * time.Hour
 	}
 	joining("abcdabcdab")(c)
-	if c.settle(); len(c.now().Nodes()) != 90 {
+	c.settle()
+	if len(c.now().Nodes()) != 90 {
 		t.Fatal(c)
 	}
 	c.checkEven(1)

@@ -81,7 +81,8 @@ func (s *State) recover(cmd *Recover) error {
 	}
 	place := &Place{Voters: []record.NodeID{cmd.Keeper}}
 	s.root(func(next *Snapshot) {
-		if next.revision++; !isData {
+		next.revision++
+		if !isData {
 			next.revision += skippedRevisions
 			place.Learners = without(slices.Concat(old.Voters, old.Learners), slices.Concat(cmd.Lost, place.Voters)...)
 			place.Learners = slices.DeleteFunc(place.Learners, func(n record.NodeID) bool { return next.Node(n).Retired })
@@ -115,7 +116,8 @@ func (s *Snapshot) CheckRecover(cmd *Recover) error {
 		}
 	}
 	hasData := cmd.Source == FromReplica && old.Keeps(cmd.Keeper) || isData && (cmd.Source == FromBackup || cmd.Source == FromNothing)
-	if keeper := s.Node(cmd.Keeper); old.Revision == 0 || keeper.Gateway || keeper.Retired || !hasData || slices.Contains(cmd.Lost, cmd.Keeper) {
+	keeper := s.Node(cmd.Keeper)
+	if old.Revision == 0 || keeper.Gateway || keeper.Retired || !hasData || slices.Contains(cmd.Lost, cmd.Keeper) {
 		return fmt.Errorf("%w: node %d cannot recover shard %d", ErrInvalid, cmd.Keeper, cmd.Shard)
 	}
 	return nil

@@ -30,7 +30,12 @@ func TestScripts(t *testing.T) {
 
 // run carries out a command and shows what it did.
 func (w *world) run(c *script.Command) string {
-	info := Info{Peers: c.Str("at", "host:1"), Rack: c.Str("rack", ""), Level: uint32(c.Int("level", 1)), Addresses: []Address{{"kafka", c.Str("kafka", "host:2")}}}
+	info := Info{
+		Peers:     c.Str("at", "host:1"),
+		Rack:      c.Str("rack", ""),
+		Level:     uint32(c.Int("level", 1)),
+		Addresses: []Address{{"kafka", c.Str("kafka", "host:2")}},
+	}
 	node, shard := record.NodeID(c.Int("node", 0)), record.ShardID(c.Int("shard", 0))
 	switch c.Name {
 	case "found":
@@ -171,10 +176,14 @@ func (w *world) plan() string {
 // String formats the whole state.
 func (w *world) String() string {
 	s := w.s.Snapshot()
-	out := []string{fmt.Sprintf("founder %d, level %d, revision %d, authority %s %s", s.founder, s.FeatureLevel(), s.revision, s.authority.Certificate, s.authority.Key)}
+	out := []string{
+		fmt.Sprintf("founder %d, level %d, revision %d, authority %s %s",
+			s.founder, s.FeatureLevel(), s.revision, s.authority.Certificate, s.authority.Key),
+	}
 	for id := range s.last + 1 {
 		if n := s.Node(id); n != nil {
-			out = append(out, fmt.Sprintf("node %d key %s at %s rack %q kafka %s level %d, life %d since %d", n.ID, n.Key, n.Peers, n.Rack, n.Address("kafka"), n.Info.Level, n.Incarnation, n.Started))
+			out = append(out, fmt.Sprintf("node %d key %s at %s rack %q kafka %s level %d, life %d since %d",
+				n.ID, n.Key, n.Peers, n.Rack, n.Address("kafka"), n.Info.Level, n.Incarnation, n.Started))
 			if n.Gateway {
 				out = append(out, "  gateway")
 			}
@@ -188,7 +197,8 @@ func (w *world) String() string {
 	}
 	for _, id := range s.Shards() {
 		p := s.places[id]
-		out = append(out, fmt.Sprintf("shard %d: revision %d, %v %v, former %v, again %v", id, p.Revision, p.Voters, p.Learners, p.former, p.again))
+		out = append(out, fmt.Sprintf("shard %d: revision %d, %v %v, former %v, again %v",
+			id, p.Revision, p.Voters, p.Learners, p.former, p.again))
 		if p.Settled > 0 || p.Set > 0 || len(p.leaving) > 0 {
 			out = append(out, fmt.Sprintf("  settled %d on %v, leaving %v, leader %d, move %v, set %d, initial %v",
 				p.Settled, p.settledVoters, p.leaving, p.Leader, p.Move, p.Set, p.Initial))
@@ -212,7 +222,8 @@ func FuzzDecode(f *testing.F) {
 		&Place{1, 0, nodes("1,2,3"), nodes("4"), 2, Move{1, 4, ForRacks}}, &Placed{1, 1}, &SetRetiring{1, true}, &Retire{1, true},
 		&AddShards{[]Place{{Shard: 2, Voters: nodes("1")}}},
 	} {
-		f.Add(cmd.AppendTo(nil), []byte("n\x00\x00\x00\x00\x00\x00\x00\x01"), (&Node{ID: 1, Key: []byte("k"), Info: info}).appendTo([]byte{pageVersion}))
+		f.Add(cmd.AppendTo(nil), []byte("n\x00\x00\x00\x00\x00\x00\x00\x01"),
+			(&Node{ID: 1, Key: []byte("k"), Info: info}).appendTo([]byte{pageVersion}))
 	}
 	f.Fuzz(func(t *testing.T, command, key, page []byte) {
 		if cmd, err := DecodeCommand(command); err == nil {

@@ -183,7 +183,8 @@ func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
 		return Result{}, fmt.Errorf("%w: %d, which was to be replaced", ErrUnknownNode, cmd.Replaces)
 	}
 	if cmd.Gateway && !s.snapshot.AllowsGateways() || cmd.Replaces != 0 && s.snapshot.IsGateway(cmd.Replaces) != cmd.Gateway {
-		return Result{}, fmt.Errorf("%w: a gateway needs feature level %d, and replaces or is replaced by only a gateway", ErrInvalid, MovableReplicas.Level())
+		return Result{}, fmt.Errorf("%w: a gateway needs feature level %d, and replaces or is replaced by only a gateway",
+			ErrInvalid, MovableReplicas.Level())
 	}
 	if err := cmd.Info.check(); err != nil {
 		return Result{}, err

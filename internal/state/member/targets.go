@@ -35,7 +35,8 @@ func (p *planner) spreadOf(voters []record.NodeID, further *host) (s spread) {
 				n++
 			}
 		}
-		if s.largest = max(s.largest, n); n == 1 {
+		s.largest = max(s.largest, n)
+		if n == 1 {
 			s.racks++
 		}
 	}

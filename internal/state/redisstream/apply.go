@@ -31,7 +31,8 @@ func (x *Create) apply(s *State, now record.LogTime, log Log) (any, error) {
 	if x.Exists {
 		g.pass(now, log, &e, e.Start)
 	}
-	if g.position = x.At; x.End {
+	g.position = x.At
+	if x.End {
 		g.position.ID, g.position.Next = e.LastID, e.End
 	}
 	g.position.Read = max(min(x.At.Read, e.Added), -1)
@@ -113,7 +114,8 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 			}
 			t.N++
 			g.pass(now, log, &e, o)
-			if g.position.advance(&e, id, o); !x.Settled {
+			g.position.advance(&e, id, o)
+			if !x.Settled {
 				g.assign(c, PendingEntry{ID: id, Offset: o, Delivered: now, Count: 1})
 				c.active = now
 			}
@@ -212,7 +214,8 @@ func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
 		looks--
 		switch {
 		case !log.Has(l.Offset):
-			if swept.Missing = append(swept.Missing, l.ID); l.idle(now, x.MinIdle) {
+			swept.Missing = append(swept.Missing, l.ID)
+			if l.idle(now, x.MinIdle) {
 				g.countTrimmed(now, log, l)
 			}
 		case l.idle(now, x.MinIdle):

@@ -234,7 +234,8 @@ func readRuns(r *codec.Reader) []Run {
 	n := 0
 	for i := range runs {
 		runs[i] = Run{ID: readID(r), Offset: record.Offset(r.Varint(-1, math.MaxInt64)), N: int(r.Uvarint(MaxIDs))}
-		if n += runs[i].N; n > MaxIDs {
+		n += runs[i].N
+		if n > MaxIDs {
 			r.Fail("a command names %d entries", n)
 			return nil
 		}

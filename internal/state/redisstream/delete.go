@@ -71,7 +71,8 @@ func (x *Delete) apply(s *State, now record.LogTime, log Log) (any, error) {
 		case !unrefer(groups, x.Refs, e.ID):
 			outcomes[i] = Referenced
 		case log.Has(e.Offset) && !doomed[e.Offset]:
-			if doomed[e.Offset], outcomes[i] = true, Deleted; e.ID.Compare(highest) > 0 {
+			doomed[e.Offset], outcomes[i] = true, Deleted
+			if e.ID.Compare(highest) > 0 {
 				highest = e.ID
 			}
 		}

@@ -93,7 +93,8 @@ func (g *Group) List(f Filter, n int) (list []PendingEntry) {
 		return nil
 	}
 	for l := range g.pendingEntries.all(f) {
-		if list = append(list, *l); len(list) == n {
+		list = append(list, *l)
+		if len(list) == n {
 			break
 		}
 	}
@@ -130,7 +131,8 @@ func (g *Group) numbered(n uint32) *Consumer {
 // updated entry. Any previous owner loses it. The caller has called g.touch.
 func (g *Group) assign(c *Consumer, l PendingEntry) PendingEntry {
 	g.turns++
-	if l.turn, l.Consumer = g.turns, 0; c != nil {
+	l.turn, l.Consumer = g.turns, 0
+	if c != nil {
 		l.Consumer = c.number
 		c.pendingEntries++
 	}

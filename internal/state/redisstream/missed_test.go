@@ -17,7 +17,8 @@ func TestMissedEntries(t *testing.T) {
 	}
 	want := func(why string, count int64) {
 		t.Helper()
-		if w.restart(); w.s.Group(1, "g").Missed().Count != count {
+		w.restart()
+		if w.s.Group(1, "g").Missed().Count != count {
 			t.Fatalf("%s: %+v, want %d", why, w.s.Group(1, "g").Missed(), count)
 		}
 	}

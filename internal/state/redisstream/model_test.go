@@ -123,7 +123,8 @@ func (w *world) reclaim(in In, consumer string) {
 		got = append(got, pending[l.ID].at)
 		pending[l.ID] = modelPendingEntry{consumer, w.now, pending[l.ID].count + 1}
 	}
-	if want = want[:min(len(want), c.Most)]; !slices.Equal(got, want) {
+	want = want[:min(len(want), c.Most)]
+	if !slices.Equal(got, want) {
 		w.t.Fatalf("reclaimed deliveries of %v, want %v", got, want)
 	}
 }
@@ -231,7 +232,8 @@ func (w *world) check() {
 func (w *world) save() {
 	w.s.Freeze()
 	if !w.s.EncodePages(func(k, v []byte) {
-		if w.disk[string(k)] = string(v); v == nil {
+		w.disk[string(k)] = string(v)
+		if v == nil {
 			delete(w.disk, string(k))
 		}
 	}, func() bool { return true }) {

@@ -200,7 +200,8 @@ func (l *pendingEntries) all(f Filter) iter.Seq[*PendingEntry] {
 	return func(yield func(*PendingEntry) bool) {
 		for at := l.pageOf(f.From); at < len(l.pages); at++ {
 			p := l.pages[at]
-			if p.summarize(); f.Of != nil && p.owners&ownerBit(f.Of.number) == 0 || p.oldest.delivered >= before {
+			p.summarize()
+			if f.Of != nil && p.owners&ownerBit(f.Of.number) == 0 || p.oldest.delivered >= before {
 				continue
 			}
 			list := l.open(at)
@@ -235,7 +236,8 @@ func (l *pendingEntries) oldest(log Log, until record.LogTime, n int) (best []Pe
 	start, limit := log.Ends().Start, age{until, math.MaxInt64}
 	byAge := func(a, b PendingEntry) int { return a.age().compare(b.age()) }
 	for at, p := range l.pages {
-		if p.summarize(); p.lastOffset < start || p.oldest.compare(limit) > 0 {
+		p.summarize()
+		if p.lastOffset < start || p.oldest.compare(limit) > 0 {
 			continue
 		}
 		for _, x := range l.open(at) {

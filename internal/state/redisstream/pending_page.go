@@ -60,7 +60,8 @@ func (p *pendingEntryPage) pack() {
 	if p.list == nil {
 		return
 	}
-	if p.summarize(); p.packed == nil {
+	p.summarize()
+	if p.packed == nil {
 		p.packed = bytes.Clone(appendPendingEntries(nil, p.list))
 	}
 	p.list = nil

@@ -96,7 +96,8 @@ func TestExpiry(t *testing.T) {
 	w.must(&Expire{In: In{Partition: 1}, At: 500})
 	w.s.Remember(1, 1, &Message{Key: Key{1}}, idAt(0))
 	for _, step := range [][2]int{{499, 0}, {500, 1}, {501, 0}, {1500, 1}} {
-		if w.restart(); len(w.s.Tick(record.LogTime(step[0]))) != step[1] {
+		w.restart()
+		if len(w.s.Tick(record.LogTime(step[0]))) != step[1] {
 			t.Errorf("at %d, %d streams should expire", step[0], step[1])
 		}
 	}

@@ -120,7 +120,8 @@ func (x *Expire) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 		return 0, nil
 	}
 	st := s.changeStream(x.Partition)
-	if st.Expires = x.At; x.At == 0 {
+	st.Expires = x.At
+	if x.At == 0 {
 		deadline.Remove(&s.expiring, st)
 	} else {
 		deadline.Set(&s.expiring, st)
@@ -173,7 +174,8 @@ func (x *stream) appendTo(dst []byte) []byte {
 func (s *State) restoreStream(p record.PartitionID, r *codec.Reader) {
 	x := s.stream(p)
 	x.Window, x.Added, x.Duplicates = readWindow(r), r.Varint(0, math.MaxInt64), r.Varint(0, math.MaxInt64)
-	if x.Expires, x.Expired = readTime(r), r.Bool(); x.Expires > 0 {
+	x.Expires, x.Expired = readTime(r), r.Bool()
+	if x.Expires > 0 {
 		deadline.Set(&s.expiring, x)
 	}
 }

@@ -191,7 +191,8 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.store(k.tenant, t)
 	case pageRelation:
 		relation := readRelation(&r)
-		if relation.Revision = revision; relation.check() != nil || relation.Key() != k.key {
+		relation.Revision = revision
+		if relation.check() != nil || relation.Key() != k.key {
 			r.Fail("an invalid relation")
 		}
 		t.put(&relation)

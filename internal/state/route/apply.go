@@ -294,7 +294,8 @@ func (s *State) Sweep(max int) (more bool) {
 		}
 		s.left -= len(part)
 		max -= len(part)
-		if l.swept += len(part); l.swept == btree.Len(l.bindings) {
+		l.swept += len(part)
+		if l.swept == btree.Len(l.bindings) {
 			s.leftovers = s.leftovers[1:]
 		}
 	}
@@ -341,7 +342,8 @@ func (s *State) resolve(e *Ends, topics Topics) (*Exchange, *Binding, error) {
 		b.Dest.Exchange = to.ID
 		return x, b, nil
 	}
-	if b.Dest.Topic = topics.TopicID(e.Tenant, e.Destination); b.Dest.Topic == 0 {
+	b.Dest.Topic = topics.TopicID(e.Tenant, e.Destination)
+	if b.Dest.Topic == 0 {
 		return nil, nil, &NotFoundError{"queue", e.Destination, e.Tenant}
 	}
 	return x, b, nil

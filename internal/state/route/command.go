@@ -206,7 +206,8 @@ func (p *Policy) appendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, p.Pattern)
 	dst = codec.AppendBytes(dst, p.ApplyTo)
 	dst = codec.AppendVarint(dst, p.Priority)
-	if dst = codec.AppendBytes(dst, p.Definition); p.Author != "" {
+	dst = codec.AppendBytes(dst, p.Definition)
+	if p.Author != "" {
 		dst = codec.AppendBytes(dst, p.Author)
 	}
 	return dst
@@ -258,7 +259,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &EndSession{readOwner(&r)}
 	case kindPutPolicy, kindPutAuthoredPolicy:
 		p := Policy{Operator: r.Bool(), Tenant: readText(&r), Name: readText(&r)}
-		if p.read(&r); (p.Author != "") != (kind == kindPutAuthoredPolicy) {
+		p.read(&r)
+		if (p.Author != "") != (kind == kindPutAuthoredPolicy) {
 			r.Fail("a policy of kind %d with the author %q", kind, p.Author)
 		}
 		cmd = &PutPolicy{p}
@@ -289,8 +291,10 @@ func DecodeCommand(b []byte) (Command, error) {
 func (p *Policy) read(r *codec.Reader) {
 	p.Pattern, p.ApplyTo = readText(r), readText(r)
 	p.Priority = int32(r.Varint(math.MinInt32, math.MaxInt32))
-	if p.Definition = readTable(r); r.Len() > 0 {
-		if p.Author = readText(r); p.Author == "" {
+	p.Definition = readTable(r)
+	if r.Len() > 0 {
+		p.Author = readText(r)
+		if p.Author == "" {
 			r.Fail("an empty author")
 		}
 	}

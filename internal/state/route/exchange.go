@@ -30,7 +30,9 @@ const (
 // x-delayed-type selects its routing.
 const delayedType = "x-delayed-message"
 
-var kindNames = [...]string{"", "direct", "fanout", "topic", "headers", "x-consistent-hash", "x-random", "x-modulus-hash", "x-federation-upstream"}
+var kindNames = [...]string{
+	"", "direct", "fanout", "topic", "headers", "x-consistent-hash", "x-random", "x-modulus-hash", "x-federation-upstream",
+}
 
 // localRandomType is treated as x-random, since every node stores every queue.
 const localRandomType = "x-local-random"
@@ -132,7 +134,8 @@ func (x *Exchange) interpret() error {
 	name := x.Type
 	if name == delayedType {
 		x.Delays = true
-		if name = x.Arguments.Text("x-delayed-type"); name == delayedType || name == "" {
+		name = x.Arguments.Text("x-delayed-type")
+		if name == delayedType || name == "" {
 			return refuse(ErrInvalidArgument, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}
 	}
@@ -144,7 +147,8 @@ func (x *Exchange) interpret() error {
 		return err
 	}
 	if v, ok := x.Arguments.Lookup("alternate-exchange"); ok {
-		if x.Alternate, x.HasAlternate = v.Text(); !x.HasAlternate {
+		x.Alternate, x.HasAlternate = v.Text()
+		if !x.HasAlternate {
 			return fmt.Errorf("%w: 'alternate-exchange' must be a text", ErrInvalidArgument)
 		}
 	}
@@ -163,7 +167,8 @@ func (x *Exchange) interpretHash() error {
 		return nil
 	}
 	if v, ok := x.Arguments.Lookup("hash-header"); ok {
-		if x.hashHeader, ok = v.Text(); !ok {
+		x.hashHeader, ok = v.Text()
+		if !ok {
 			return fmt.Errorf("%w: 'hash-header' must be a text", ErrInvalidArgument)
 		}
 	}

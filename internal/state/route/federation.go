@@ -17,7 +17,8 @@ func (r *Reach) Takes(headers Table, list string) bool {
 	from, _ := headers.Lookup(list)
 	hops := int64(0)
 	for hop := range from.Elements() {
-		if hops++; hops >= r.Hops {
+		hops++
+		if hops >= r.Hops {
 			return false
 		}
 		if t := Table(hop.Data); hop.Type == TypeTable && r.Cluster != "" && t.Text("cluster-name") == r.Cluster && t.Text("vhost") == r.Tenant {

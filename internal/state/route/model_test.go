@@ -109,7 +109,8 @@ func (w *modelTest) draw() bound {
 	if rapid.IntRange(0, 5).Draw(w.rt, "args") == 0 {
 		b.args = string(AppendInteger(nil, "n", 1))
 	}
-	if b.dest = w.pick(someQueues, "queue"); b.to {
+	b.dest = w.pick(someQueues, "queue")
+	if b.to {
 		b.dest = w.pick(someExchanges, "exchange")
 	}
 	return b

@@ -287,7 +287,8 @@ func (s *State) Restored() error {
 		if uint64(id) <= uint64(len(predeclared)) {
 			continue
 		}
-		if fresh.tenants[x.Tenant] == nil || id > s.lastExchange || fresh.exchanges[id] != nil || fresh.snapshot.Exchange(x.Tenant, x.Name) != nil {
+		if fresh.tenants[x.Tenant] == nil || id > s.lastExchange ||
+			fresh.exchanges[id] != nil || fresh.snapshot.Exchange(x.Tenant, x.Name) != nil {
 			return fmt.Errorf("restoring routes: %w: exchange %d, %q in tenant %q", codec.ErrMalformed, id, x.Name, x.Tenant)
 		}
 		fresh.addExchange(x)

@@ -37,7 +37,8 @@ func (s *State) setPolicy(old, next *Policy) {
 	if old != nil {
 		l := old.list()
 		i, _ := slices.BinarySearchFunc(s.ranked[l], old, (*Policy).rank)
-		if s.ranked[l] = slices.Delete(s.ranked[l], i, i+1); len(s.ranked[l]) == 0 {
+		s.ranked[l] = slices.Delete(s.ranked[l], i, i+1)
+		if len(s.ranked[l]) == 0 {
 			delete(s.ranked, l)
 		}
 		delete(s.policies, old.key())

@@ -80,7 +80,8 @@ func TestPoliciesChangeOnlyWhatTheySay(t *testing.T) {
 				if got, want := nameOf(x.Policy), bestPolicy(w.s.policies, false, name, ToExchanges); got != want {
 					rt.Fatalf("after %+v exchange %s has policy %s, want %s", cmd, name, got, want)
 				}
-				if alternate := x.Policy != nil; x.HasAlternate != alternate || alternate && x.Alternate != x.Policy.Definition.Text("alternate-exchange") {
+				alternate := x.Policy != nil
+				if x.HasAlternate != alternate || alternate && x.Alternate != x.Policy.Definition.Text("alternate-exchange") {
 					rt.Fatalf("exchange %s under %s has alternate %q", name, nameOf(x.Policy), x.Alternate)
 				}
 				for _, q := range queues {

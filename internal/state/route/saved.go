@@ -63,7 +63,8 @@ func (s *State) RestoreBindings(tenant string, id record.TopicID, saved []byte, 
 		case x == nil, x.ID != was && x.Arguments.SNSAttributes() != nil, b.interpret(x.Kind) != nil:
 			r.Lost, r.Missing = r.Lost+1, append(r.Missing, name)
 		default:
-			if r.Restored++; !dryRun {
+			r.Restored++
+			if !dryRun {
 				b.Source = x.ID
 				page.Touch(s.pages, bindingPage(b.Number))
 				s.addBinding(b)

@@ -193,7 +193,12 @@ func (w *world) policiesOf(c *script.Command) string {
 }
 
 func (w *world) putSubscription(c *script.Command) Command {
-	cmd := &PutSubscription{Ends: w.ends(c), Author: c.Str("author", ""), ByName: c.Str("by", "") == "name", Number: uint64(c.Int("replace", 0))}
+	cmd := &PutSubscription{
+		Ends:   w.ends(c),
+		Author: c.Str("author", ""),
+		ByName: c.Str("by", "") == "name",
+		Number: uint64(c.Int("replace", 0)),
+	}
 	if b := w.s.Binding(cmd.Number); b != nil && c.Str("was", "") == "" {
 		cmd.Was = b.Arguments
 	}

@@ -102,7 +102,8 @@ func (t *table) remove(b *Binding, last bool) {
 func (t *table) removeKey(b *Binding) {
 	h := immutable.Hash(b.Key)
 	dests, _ := immutable.Get(t.keys, h, b.Key)
-	if dests = btree.Without(dests, b.Dest); btree.Len(dests) == 0 {
+	dests = btree.Without(dests, b.Dest)
+	if btree.Len(dests) == 0 {
 		t.keys = immutable.Delete(t.keys, h, b.Key)
 	} else {
 		t.keys = immutable.Put(t.keys, h, b.Key, dests)

@@ -161,7 +161,8 @@ func (s *State) addExchange(x *Exchange) {
 // dropExchange removes an exchange without touching any bindings.
 func (s *State) dropExchange(x *Exchange) {
 	delete(s.exchanges, x.ID)
-	if delete(s.transient[x.Home], x.ID); len(s.transient[x.Home]) == 0 {
+	delete(s.transient[x.Home], x.ID)
+	if len(s.transient[x.Home]) == 0 {
 		delete(s.transient, x.Home)
 	}
 	s.show(s.snapshot.without(x))
@@ -219,7 +220,8 @@ func (s *State) forget(b *Binding, source Kind) (last bool) {
 	delete(s.bindings, b.Number)
 	delete(s.byKey, b.key())
 	p := b.pair(source)
-	if s.pairs[p]--; s.pairs[p] > 0 {
+	s.pairs[p]--
+	if s.pairs[p] > 0 {
 		return false
 	}
 	delete(s.pairs, p)

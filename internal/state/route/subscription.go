@@ -46,7 +46,15 @@ func (s *State) putSubscription(c *PutSubscription, topics Topics) (Result, erro
 	case queue == 0 && !c.ByName:
 		return Result{}, &NotFoundError{"queue", c.Destination, c.Tenant}
 	}
-	b := &Binding{Number: c.Number, Source: x.ID, Dest: Dest{Topic: queue}, Key: c.Key, Arguments: c.Arguments, Author: c.Author, HasAuthor: true}
+	b := &Binding{
+		Number:    c.Number,
+		Source:    x.ID,
+		Dest:      Dest{Topic: queue},
+		Key:       c.Key,
+		Arguments: c.Arguments,
+		Author:    c.Author,
+		HasAuthor: true,
+	}
 	if c.ByName {
 		b.Dest, b.Queue = Dest{}, c.Destination
 	}
@@ -129,14 +137,16 @@ func (s *State) encodeBindings(dst []byte, page uint64) ([]byte, bool) {
 	version, list := byte(pageVersion), make([]*Binding, 0, bindingsPerPage)
 	for n := page * bindingsPerPage; n < (page+1)*bindingsPerPage; n++ {
 		if b := s.bindings[n]; b != nil {
-			if list = append(list, b); b.HasAuthor || b.Queue != "" {
+			list = append(list, b)
+			if b.HasAuthor || b.Queue != "" {
 				version = subscriptionsVersion
 			}
 		}
 	}
 	dst = append(dst, version)
 	for _, b := range list {
-		if dst = b.encode(dst); version == subscriptionsVersion {
+		dst = b.encode(dst)
+		if version == subscriptionsVersion {
 			dst = codec.AppendBytes(codec.AppendBool(codec.AppendBytes(dst, b.Queue), b.HasAuthor), b.Author)
 		}
 	}

@@ -71,7 +71,8 @@ func (n *trie) unbind(path []string, d Dest) *trie {
 	default:
 		h := immutable.Hash(w)
 		kid, _ := immutable.Get(next.words, h, w)
-		if kid = kid.unbind(path[1:], d); kid == nil {
+		kid = kid.unbind(path[1:], d)
+		if kid == nil {
 			next.words = immutable.Delete(next.words, h, w)
 		} else {
 			next.words = immutable.Put(next.words, h, w, kid)

@@ -45,7 +45,8 @@ func (s *State) Durable() {
 			n++
 		}
 		b.spilled += n
-		if b.chunks = slices.Delete(b.chunks, 0, n); len(b.chunks) == 0 {
+		b.chunks = slices.Delete(b.chunks, 0, n)
+		if len(b.chunks) == 0 {
 			b.chunks = nil
 			delete(s.warm, k)
 		}
@@ -187,7 +188,8 @@ func (s *State) Restored() error {
 			s.count += int64(b.spilledCount)
 			continue
 		}
-		if s.fetch(k); s.err != nil {
+		s.fetch(k)
+		if s.err != nil {
 			return fmt.Errorf("restoring the schedule: %w", s.err)
 		}
 		for _, c := range b.chunks {

@@ -136,7 +136,8 @@ func fire(t *testing.T, s *State, now record.LogTime, model []Entry) []Entry {
 	var due []Entry
 	for {
 		n := len(due)
-		if due = s.Tick(now, due); len(due) == n {
+		due = s.Tick(now, due)
+		if len(due) == n {
 			break
 		}
 	}
@@ -279,7 +280,8 @@ func TestLostPagesAreNoticed(t *testing.T) {
 		if err := s.List(1, func(Entry) bool { return true }); err == nil {
 			t.Error("a list does not notice")
 		}
-		if s.Tick(6*bucketSpan, nil); s.Err() == nil {
+		s.Tick(6*bucketSpan, nil)
+		if s.Err() == nil {
 			t.Error("a tick does not notice")
 		}
 	}

@@ -132,7 +132,8 @@ func (c *SetResource) apply(e *edit, _ Name) (Result, error) {
 			}
 		}
 	}
-	if next.Revision = e.revision; len(next.Associations) > 0 {
+	next.Revision = e.revision
+	if len(next.Associations) > 0 {
 		e.addResource(&next)
 	}
 	e.touch(resourcePage(next.ID))
@@ -148,7 +149,8 @@ func (r Resource) Check() error {
 	}
 	for i, a := range r.Associations {
 		switch {
-		case a.Type != "key" && a.Type != "value" || slices.ContainsFunc(r.Associations[:i], func(b Association) bool { return b.Type == a.Type }):
+		case a.Type != "key" && a.Type != "value" ||
+			slices.ContainsFunc(r.Associations[:i], func(b Association) bool { return b.Type == a.Type }):
 			return fmt.Errorf("%w: a topic has at most one association of type key, and one of type value", ErrInvalidAssociation)
 		case a.Subject.Subject == "":
 			return fmt.Errorf("%w: it needs a subject", ErrInvalidAssociation)

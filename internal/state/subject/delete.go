@@ -24,11 +24,13 @@ func (c *Delete) apply(e *edit, name Name) (Result, error) {
 	var rest []Version
 	for _, v := range s.Versions {
 		_, isChosen := slices.BinarySearch(numbers, v.Number)
-		if v.Deleted = v.Deleted || isChosen; !isChosen || !c.Permanent {
+		v.Deleted = v.Deleted || isChosen
+		if !isChosen || !c.Permanent {
 			rest = append(rest, v)
 		}
 	}
-	if s.Versions = rest; c.Version == AllVersions {
+	s.Versions = rest
+	if c.Version == AllVersions {
 		s.Config, s.Mode = "", ""
 	}
 	if ids := getEntry(&e.associated, name); len(ids) > 0 && !c.Permanent && !s.Live() {

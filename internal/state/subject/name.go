@@ -55,7 +55,8 @@ func (n Name) Check() error {
 		return fmt.Errorf("%w: a name has at most %d bytes", ErrInvalidSubject, MaxNameLen)
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, control):
 		return fmt.Errorf("%w: %q must be UTF-8 without control characters", ErrInvalidSubject, text)
-	case n.Context == AnyContext || n.Subject == "*" || strings.Contains(n.Context, ":") || ParseName(n.Subject, "") != Name{Subject: n.Subject}:
+	case n.Context == AnyContext || n.Subject == "*" || strings.Contains(n.Context, ":") ||
+		ParseName(n.Subject, "") != Name{Subject: n.Subject}:
 		return fmt.Errorf("%w: %q must name one subject in one context", ErrInvalidSubject, text)
 	}
 	return nil

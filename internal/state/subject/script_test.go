@@ -44,7 +44,8 @@ func (w *world) apply(cmd *Command) (Result, error) {
 func (w *world) restart() {
 	w.state.Freeze()
 	w.state.EncodePages(func(key, value []byte) {
-		if w.pages[string(key)] = bytes.Clone(value); value == nil {
+		w.pages[string(key)] = bytes.Clone(value)
+		if value == nil {
 			delete(w.pages, string(key))
 		}
 	}, func() bool { return true })
@@ -136,7 +137,16 @@ func TestScripts(t *testing.T) {
 func examples() []*Command {
 	name := Name{"c", "s"}
 	content := func(n byte, refs ...Reference) *Content {
-		return &Content{Format: "AVRO", Compressed: "z", Metadata: "m", RuleSet: "r", References: refs, Hash: Hash{n}, NormalHash: Hash{n, n}, GUID: GUID{n}}
+		return &Content{
+			Format:     "AVRO",
+			Compressed: "z",
+			Metadata:   "m",
+			RuleSet:    "r",
+			References: refs,
+			Hash:       Hash{n},
+			NormalHash: Hash{n, n},
+			GUID:       GUID{n},
+		}
 	}
 	return []*Command{
 		{"t", name, nil, &SetMode{Import, true}},

@@ -176,7 +176,8 @@ func (x *Index) Trim(e Entry, p record.PartitionID, start record.Offset) bool {
 		page.Touch(x.pages, livePage(&objects[i]))
 		x.release(e, &objects[i])
 	}
-	if x.live[p] = objects[n:]; n == len(objects) {
+	x.live[p] = objects[n:]
+	if n == len(objects) {
 		delete(x.live, p)
 	}
 	return true

@@ -145,7 +145,8 @@ func TestLocation(t *testing.T) {
 			}
 			err = l.Apply(1700000000000, cmd, []record.NodeID{1, 2})
 			s, restored := l.Setting(), NewLocation()
-			if pages.restore(t, l, restored); !reflect.DeepEqual(s, restored.Setting()) {
+			pages.restore(t, l, restored)
+			if !reflect.DeepEqual(s, restored.Setting()) {
 				t.Fatalf("%+v is restored as %+v", s, restored.Setting())
 			}
 			state := fmt.Sprintf("url=%s timeline=%d", s.URL, s.Timeline)

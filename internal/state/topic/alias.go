@@ -54,7 +54,8 @@ func (c *Catalog) countDerived(t *Topic, n int) {
 	if name == "" || name == t.Name {
 		return
 	}
-	if c.derived[name] += n; c.derived[name] == 0 {
+	c.derived[name] += n
+	if c.derived[name] == 0 {
 		delete(c.derived, name)
 	}
 }

@@ -242,7 +242,8 @@ func (c *Catalog) CheckDistinct(cmd *CreateTopic) error {
 func (c *Catalog) put(t *Topic) {
 	old := c.topics[t.ID]
 	c.topics[t.ID] = t
-	if delete(c.trash, t.UUID); t.Trash != nil {
+	delete(c.trash, t.UUID)
+	if t.Trash != nil {
 		c.trash[t.UUID] = t
 	}
 	if t.Deleted {

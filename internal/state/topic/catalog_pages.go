@@ -217,8 +217,17 @@ func openPage(value []byte) codec.Reader {
 
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
 	length := map[byte]int{
-		pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9, pageTierMark: 9, pageMirror: 9,
-		pageTrash: 9, pageTrashDefault: 1,
+		pageRoot:               1,
+		pageSlots:              1,
+		pageTopic:              9,
+		pagePlacements:         13,
+		pageProtocolAttributes: 9,
+		pageLineage:            9,
+		pageAlias:              9,
+		pageTierMark:           9,
+		pageMirror:             9,
+		pageTrash:              9,
+		pageTrashDefault:       1,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of the catalog", codec.ErrMalformed, key)
@@ -265,7 +274,8 @@ func (c *Catalog) restoreTopic(id ID, r *codec.Reader) {
 	n := int(r.Uvarint(MaxPartitionsPerTopic))
 	config := kafkaconfig.ReadPairs(r)
 	if r.Len() > 0 {
-		if t.Lease, t.Attributes = readBlob(r), readBlob(r); len(t.Lease) == 0 {
+		t.Lease, t.Attributes = readBlob(r), readBlob(r)
+		if len(t.Lease) == 0 {
 			t.Lease = nil // a stream
 		}
 	}
@@ -273,7 +283,8 @@ func (c *Catalog) restoreTopic(id ID, r *codec.Reader) {
 		return
 	}
 	var err error
-	if t.Config, err = configDefs.Canonical(config); err == nil {
+	t.Config, err = configDefs.Canonical(config)
+	if err == nil {
 		t.Settings, err = typed(t.Config)
 	}
 	if err != nil {

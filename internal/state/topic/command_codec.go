@@ -160,7 +160,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	switch kind {
 	case kindBootstrap:
 		cmd = &Bootstrap{Shards: readShards(&r)}
-	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct, kindCreateInShards,
+	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes,
+		kindCreatePlaced, kindCreateDistinct, kindCreateInShards,
 		kindCreateMirror:
 		cmd = readCreateTopic(&r, kind)
 	case kindCopyDeclaration:
@@ -218,12 +219,14 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 	c := &CreateTopic{}
 	if kind == kindCreateMirror {
-		if c.Mirror, kind = readMirror(r), r.Byte(); c.Mirror == (Mirror{}) {
+		c.Mirror, kind = readMirror(r), r.Byte()
+		if c.Mirror == (Mirror{}) {
 			r.Fail("a mirror without a state")
 		}
 	}
 	if kind == kindCreateInShards {
-		if c.Shards, kind = readShards(r), r.Byte(); len(c.Shards) == 0 {
+		c.Shards, kind = readShards(r), r.Byte()
+		if len(c.Shards) == 0 {
 			r.Fail("a topic placed in no shard")
 		}
 	}

@@ -120,7 +120,8 @@ func (p *Partition) checkAppendAt(c *AppendAt) error {
 	begun := map[int64]bool{}
 	err := record.Walk(c.Batches, func(_ []byte, h record.Header) error {
 		if h.BaseOffset < next || h.LastOffsetDelta < 0 || h.LastOffset() < h.BaseOffset || h.LastOffset() >= c.End {
-			return fmt.Errorf("%w: a batch of offsets %d to %d, where %d to %d may follow", record.ErrInvalid, h.BaseOffset, h.LastOffset(), next, c.End-1)
+			return fmt.Errorf("%w: a batch of offsets %d to %d, where %d to %d may follow",
+				record.ErrInvalid, h.BaseOffset, h.LastOffset(), next, c.End-1)
 		}
 		if h.Transactional() && (h.ProducerID < 0 || h.ProducerEpoch < 0) {
 			return fmt.Errorf("%w: the transactional batch at offset %d has no producer", record.ErrInvalid, h.BaseOffset)
@@ -137,7 +138,8 @@ func (p *Partition) checkAppendAt(c *AppendAt) error {
 	case err != nil:
 		return err
 	case next != c.End || batches != len(c.Notes) || c.LogStart > c.End:
-		return fmt.Errorf("%w: %d batches with %d notes end at %d in the range %d to %d", record.ErrInvalid, batches, len(c.Notes), next, c.LogStart, c.End)
+		return fmt.Errorf("%w: %d batches with %d notes end at %d in the range %d to %d",
+			record.ErrInvalid, batches, len(c.Notes), next, c.LogStart, c.End)
 	case len(p.txns.enlisted)+len(begun) > maxEnlisted:
 		return fmt.Errorf("%w: %d producers with a transaction", ErrTooMany, maxEnlisted)
 	}
@@ -159,10 +161,18 @@ func (s *Partitions) skipTo(p *Partition, o record.Offset) {
 }
 
 // appendCopied appends a batch at the partition's end, and derives the transactions from its header.
-func (s *Partitions) appendCopied(now record.LogTime, term record.Term, p *Partition, h *record.Header, at int, n BatchNote, stored Stored) {
+func (s *Partitions) appendCopied(
+	now record.LogTime, term record.Term, p *Partition, h *record.Header, at int, n BatchNote, stored Stored,
+) {
 	lastID := p.lastID
 	// Only the source knows which protocol has written the batch, so LastUnfenced comes with its state.
-	v := s.Append(now, term, p, Batch{Offsets: h.LastOffsetDelta + 1, Size: int32(h.Size()), MaxTimestamp: h.MaxTimestamp, ID: n.ID, Fenced: p.fencing != nil})
+	v := s.Append(now, term, p, Batch{
+		Offsets:      h.LastOffsetDelta + 1,
+		Size:         int32(h.Size()),
+		MaxTimestamp: h.MaxTimestamp,
+		ID:           n.ID,
+		Fenced:       p.fencing != nil,
+	})
 	if n.Filler { // an id of this cluster could lie above the source's next one
 		p.lastID, v.FirstID = lastID, lastID
 	}
@@ -209,7 +219,12 @@ func (c *copyState) encode(dst []byte) ([]byte, bool) {
 }
 
 func readCopy(r *codec.Reader) *copyState {
-	c := Copied{Started: r.Bool(), End: readOffset(r), Stable: readOffset(r), SourceEpoch: record.Epoch(r.Varint(math.MinInt32, math.MaxInt32))}
+	c := Copied{
+		Started:     r.Bool(),
+		End:         readOffset(r),
+		Stable:      readOffset(r),
+		SourceEpoch: record.Epoch(r.Varint(math.MinInt32, math.MaxInt32)),
+	}
 	c.LastTimestamp = r.Varint(math.MinInt64, math.MaxInt64)
 	return &copyState{c, record.LogTime(r.Varint(0, math.MaxInt64))}
 }

@@ -25,7 +25,12 @@ func (d *Declaration) AppendTo(dst []byte) []byte {
 
 // ReadDeclaration reads a declaration, which shares no bytes with the input.
 func ReadDeclaration(r *codec.Reader) *Declaration {
-	d := &Declaration{Created: record.LogTime(r.Varint(0, math.MaxInt64)), Lease: readSome(r), Attributes: readSome(r), ProtocolAttributes: readSome(r)}
+	d := &Declaration{
+		Created:            record.LogTime(r.Varint(0, math.MaxInt64)),
+		Lease:              readSome(r),
+		Attributes:         readSome(r),
+		ProtocolAttributes: readSome(r),
+	}
 	if r.Bool() {
 		d.Lineage = readLineage(r)
 	}

@@ -27,7 +27,8 @@ func (p *Partition) AppendCopy(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, uint64(left))
 	last := p.start
 	for o := range p.holes.all(p.start) {
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			break
 		}
 		dst, last = codec.AppendVarint(dst, o-last), o
@@ -59,7 +60,8 @@ func decodeLogCopy(b []byte) (*LogCopy, error) {
 		last += record.Offset(r.Varint(int64(min(i, 1)), int64(c.end-last-1)))
 		c.holes[i] = last
 	}
-	if c.fencing = readFencing(&r); c.start > c.end {
+	c.fencing = readFencing(&r)
+	if c.start > c.end {
 		r.Fail("a log from %d to %d", c.start, c.end)
 	}
 	if err := r.Close(); err != nil {

@@ -191,7 +191,8 @@ func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 		if !c.live(e) {
 			continue
 		}
-		if c.waiting[e.topic]--; c.waiting[e.topic] > 0 {
+		c.waiting[e.topic]--
+		if c.waiting[e.topic] > 0 {
 			continue
 		}
 		t := c.topics[e.topic]

@@ -21,7 +21,10 @@ type gapWorld struct {
 
 func newGapWorld(t *testing.T) *gapWorld {
 	w := &gapWorld{t: t, s: NewPartitions(), disk: map[string][]byte{}}
-	w.apply(&Define{Revision: 1, Topics: []Definition{{Topic: 1, Revision: 1, Settings: DefaultSettings(), Partitions: []PartitionDefinition{{ID: 1}}}}})
+	w.apply(&Define{
+		Revision: 1,
+		Topics:   []Definition{{Topic: 1, Revision: 1, Settings: DefaultSettings(), Partitions: []PartitionDefinition{{ID: 1}}}},
+	})
 	return w
 }
 
@@ -39,7 +42,8 @@ func (w *gapWorld) apply(c ShardCommand) {
 func (w *gapWorld) append(n int, entries bool) record.Offset {
 	base := w.s.Append(5, 1, w.s.Lookup(1), Batch{Offsets: int32(n), Size: 100, MaxTimestamp: 5}).Base
 	for i := range record.Offset(n) {
-		if w.entry = append(w.entry, entries); !entries {
+		w.entry = append(w.entry, entries)
+		if !entries {
 			w.gaps = append(w.gaps, base+i)
 		}
 	}
@@ -71,7 +75,8 @@ func (w *gapWorld) logGaps() (commands int) {
 func (w *gapWorld) restart() {
 	w.s.Freeze()
 	w.s.EncodePages(func(k, v []byte) {
-		if w.disk[string(k)] = slices.Clone(v); v == nil {
+		w.disk[string(k)] = slices.Clone(v)
+		if v == nil {
 			delete(w.disk, string(k))
 		}
 	}, func() bool { return true })
@@ -119,7 +124,8 @@ func TestGapsAgainstModel(t *testing.T) {
 			case 1, 2:
 				w.transact(n, rng.IntN(2) == 0)
 			case 3:
-				if w.logGaps(); p.Entries().End != p.HighWatermark() {
+				w.logGaps()
+				if p.Entries().End != p.HighWatermark() {
 					t.Fatalf("gaps are known up to %d of %d", p.Entries().End, p.HighWatermark())
 				}
 			case 4:
@@ -134,8 +140,13 @@ func TestGapsAgainstModel(t *testing.T) {
 				w.restart()
 			}
 		}
-		w.apply(&Define{After: 1, Revision: 2, Topics: []Definition{{Topic: 1, Revision: 2, Dropped: true, Partitions: []PartitionDefinition{{ID: 1}}}}})
-		if w.restart(); len(w.disk) != 1 {
+		w.apply(&Define{
+			After:    1,
+			Revision: 2,
+			Topics:   []Definition{{Topic: 1, Revision: 2, Dropped: true, Partitions: []PartitionDefinition{{ID: 1}}}},
+		})
+		w.restart()
+		if len(w.disk) != 1 {
 			t.Errorf("a dropped partition leaves the pages %q", slices.Sorted(maps.Keys(w.disk)))
 		}
 	}

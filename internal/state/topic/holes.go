@@ -207,7 +207,14 @@ func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []r
 	s.deleteEntries(now, p, offsets, highest, removal.Request, fx)
 }
 
-func (s *Partitions) deleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID, why removal.Reason, fx *Effects) {
+func (s *Partitions) deleteEntries(
+	now record.LogTime,
+	p *Partition,
+	offsets []record.Offset,
+	highest record.EntryID,
+	why removal.Reason,
+	fx *Effects,
+) {
 	for _, o := range offsets {
 		s.count(now, p, o, o+1, why)
 		page.Touch(s.pages, shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})

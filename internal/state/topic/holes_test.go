@@ -25,7 +25,10 @@ func TestHoles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		apply(&Define{Revision: 1, Topics: []Definition{{Topic: 1, Revision: 1, Settings: DefaultSettings(), Partitions: []PartitionDefinition{{ID: 1}}}}})
+		apply(&Define{
+			Revision: 1,
+			Topics:   []Definition{{Topic: 1, Revision: 1, Settings: DefaultSettings(), Partitions: []PartitionDefinition{{ID: 1}}}},
+		})
 		s.Append(5, 1, s.Lookup(1), Batch{Offsets: 20_000, Size: 100, MaxTimestamp: 5})
 		live := map[record.Offset]bool{}
 		for o := range record.Offset(20_000) {
@@ -52,7 +55,8 @@ func TestHoles(t *testing.T) {
 			case 4:
 				s.Freeze()
 				s.EncodePages(func(k, v []byte) {
-					if disk[string(k)] = v; v == nil {
+					disk[string(k)] = v
+					if v == nil {
 						delete(disk, string(k))
 					}
 				}, func() bool { return true })

@@ -110,15 +110,19 @@ func (l *Lineage) Scale(n int) (steps []Step) {
 		whole := int32(-1) // the merged pieces of range i so far
 		for order := -1; order < 0; {
 			taken := piece
-			if order = l.Open[at].Last.Compare(last); i < n-1 && l.Open[at].Last.near(last) {
+			order = l.Open[at].Last.Compare(last)
+			if i < n-1 && l.Open[at].Last.near(last) {
 				order = 0 // do not create a Kinesis shard for a rounding error
 			}
 			if order > 0 {
 				first, _ := evenRange(i+1, n)
 				steps = append(steps, Step{KinesisShard: piece, At: first})
 				taken, piece, next = next, next+1, next+2
-			} else if at++; at < len(l.Open) {
-				piece = l.Open[at].Number
+			} else {
+				at++
+				if at < len(l.Open) {
+					piece = l.Open[at].Number
+				}
 			}
 			if whole >= 0 {
 				steps = append(steps, Step{KinesisShard: whole, Merge: true, With: taken})

@@ -250,7 +250,8 @@ func (c *ChangeMirror) AppendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(append(append(c.Spread.appendTo(dst), kindChangeMirror), c.UUID[:]...), c.Job)
 	dst = codec.AppendVarint(codec.AppendBool(append(dst, byte(c.Phase)), c.Failover), c.Partitions)
 	for _, note := range [...]*string{c.Note, c.IfNote} {
-		if dst = codec.AppendBool(dst, note != nil); note != nil {
+		dst = codec.AppendBool(dst, note != nil)
+		if note != nil {
 			dst = codec.AppendBytes(dst, *note)
 		}
 	}

@@ -89,7 +89,8 @@ func dumpCatalog(c *Catalog) dump {
 	d := dump{}
 	keys := []catalogPage{rootPage, slotsPage}
 	for id, t := range c.topics {
-		keys = append(keys, catalogPage{kind: pageTopic, topic: id}, catalogPage{kind: pageLineage, topic: id}, catalogPage{kind: pageTierMark, topic: id})
+		keys = append(keys, catalogPage{kind: pageTopic, topic: id},
+			catalogPage{kind: pageLineage, topic: id}, catalogPage{kind: pageTierMark, topic: id})
 		keys = append(keys, catalogPage{kind: pageTrash, topic: id}, catalogPage{kind: pageAlias, topic: id})
 		if len(t.ProtocolAttributes) > 0 {
 			keys = append(keys, catalogPage{kind: pageProtocolAttributes, topic: id})
@@ -170,7 +171,8 @@ func checkCatalogPages(t failer, c *Catalog) {
 	if !maps.Equal(d, dumpCatalog(o)) {
 		t.Fatal("a restored catalog has other pages")
 	}
-	if !reflect.DeepEqual(c.Topics(), o.Topics()) || !maps.Equal(c.waiting, o.waiting) || !maps.Equal(c.tierMarks, o.tierMarks) || c.partitions != o.partitions {
+	if !reflect.DeepEqual(c.Topics(), o.Topics()) || !maps.Equal(c.waiting, o.waiting) ||
+		!maps.Equal(c.tierMarks, o.tierMarks) || c.partitions != o.partitions {
 		t.Fatalf("a restored catalog differs: waiting %v and %v", c.waiting, o.waiting)
 	}
 	if len(c.topics) != len(o.topics) || len(c.byUUID) != len(o.byUUID) || len(c.folded) != len(o.folded) {

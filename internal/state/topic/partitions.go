@@ -232,7 +232,8 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 		delete(s.partitions, p.id)
 		p.dropped = true
 		fx.Dropped = append(fx.Dropped, p.id)
-		if p.topic.partitions--; p.topic.partitions == 0 {
+		p.topic.partitions--
+		if p.topic.partitions == 0 {
 			page.Touch(s.pages, shardPage{kind: pageShardTopic, id: uint64(p.topic.id)})
 			delete(s.topics, p.topic.id)
 		}

@@ -240,13 +240,15 @@ func (w *twin) tickNow(t *rapid.T, hold bool) {
 	}
 	for _, f := range fxA.LogStarts {
 		m := w.model[f.Partition]
-		if m.retain(w.now); m.start != f.Offset {
+		m.retain(w.now)
+		if m.start != f.Offset {
 			t.Fatalf("partition %d begins at %d, the model's at %d", f.Partition, f.Offset, m.start)
 		}
 	}
 	for _, p := range fxA.Compactions {
 		m, c := w.model[p.ID()], p.Compaction()
-		if m.compact(w.now); c.Below != m.below || c.Overdue != m.overdue || c.At != w.now {
+		m.compact(w.now)
+		if c.Below != m.below || c.Overdue != m.overdue || c.At != w.now {
 			t.Fatalf("partition %d may be compacted below %d, must be below %d; the model's below %d and %d", p.ID(), c.Below, c.Overdue, m.below, m.overdue)
 		}
 	}
@@ -259,12 +261,14 @@ func (w *twin) settle(t *rapid.T) {
 	w.tickNow(t, false)
 	for id, m := range w.model {
 		if start := m.start; len(m.segments) > 0 {
-			if m.retain(before); m.start != start {
+			m.retain(before)
+			if m.start != start {
 				t.Fatalf("partition %d keeps %d to %d, which were due at %d", id, start, m.start, before)
 			}
 		}
 		if below, overdue := m.below, m.overdue; m.set.Compact {
-			if m.compact(before); m.below != below || m.overdue != overdue {
+			m.compact(before)
+			if m.below != below || m.overdue != overdue {
 				t.Fatalf("partition %d: compaction below %d (due below %d) was to be allowed at %d; %d and %d are", id, m.below, m.overdue, before, below, overdue)
 			}
 		}

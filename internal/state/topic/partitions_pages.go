@@ -76,7 +76,8 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 	dst = append(dst, pageVersion)
 	switch k.kind {
 	case pageShard:
-		if dst = codec.AppendUvarint(dst, s.revision); s.recoveries > 0 {
+		dst = codec.AppendUvarint(dst, s.revision)
+		if s.recoveries > 0 {
 			dst = codec.AppendUvarint(dst, s.recoveries)
 		}
 		return dst, true
@@ -193,7 +194,8 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 	r := openPage(value)
 	switch k.kind {
 	case pageShard:
-		if s.revision = Revision(r.Uvarint(math.MaxUint64)); r.Len() > 0 {
+		s.revision = Revision(r.Uvarint(math.MaxUint64))
+		if r.Len() > 0 {
 			s.recoveries = uint32(r.Uvarint(math.MaxUint32))
 		}
 	case pageAccounting:

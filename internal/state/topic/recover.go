@@ -53,7 +53,9 @@ func (s *Partitions) recover(now record.LogTime, cmd *Recover, fx *Effects) {
 	}
 	var deleted Definition
 	for _, id := range slices.Sorted(maps.Keys(s.partitions)) {
-		_, listed := slices.BinarySearchFunc(cmd.Topics, s.partitions[id].topic.id, func(d Definition, t ID) int { return cmp.Compare(d.Topic, t) })
+		_, listed := slices.BinarySearchFunc(cmd.Topics, s.partitions[id].topic.id, func(d Definition, t ID) int {
+			return cmp.Compare(d.Topic, t)
+		})
 		if !listed && !id.Hidden() {
 			deleted.Partitions = append(deleted.Partitions, PartitionDefinition{ID: id})
 		}

@@ -73,7 +73,13 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 // parent's partition, and the child of a merge takes the lower partition, so partition 0 is
 // never Resting.
 func (l *Lineage) step(now record.LogTime, step Step) error {
-	child := KinesisShard{Number: l.Next(), Partition: NoPartition, Parents: []int32{step.KinesisShard}, Opened: now, Second: int64(now) / 1000}
+	child := KinesisShard{
+		Number:    l.Next(),
+		Partition: NoPartition,
+		Parents:   []int32{step.KinesisShard},
+		Opened:    now,
+		Second:    int64(now) / 1000,
+	}
 	if step.Merge {
 		child.Parents = append(child.Parents, step.With)
 	}

@@ -93,7 +93,8 @@ func readLineage(r *codec.Reader) *Lineage {
 		}
 		l.KinesisShards[i], least = s, int64(s.Number)+1
 	}
-	if l.index(); !l.covers() {
+	l.index()
+	if !l.covers() {
 		r.Fail("the open Kinesis shards do not cover all keys")
 	}
 	return l

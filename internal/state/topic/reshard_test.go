@@ -22,7 +22,10 @@ type resharding struct {
 
 func newResharding(t failer, partitions int32) *resharding {
 	w := &resharding{catalog: NewCatalog(), shard: NewPartitions(), now: 1_000_000}
-	for _, cmd := range []CatalogCommand{&Bootstrap{Shards: []record.ShardID{1}}, &CreateTopic{UUID: UUID{1}, Name: "s", Partitions: partitions}} {
+	for _, cmd := range []CatalogCommand{
+		&Bootstrap{Shards: []record.ShardID{1}},
+		&CreateTopic{UUID: UUID{1}, Name: "s", Partitions: partitions},
+	} {
 		if _, err := w.catalog.Apply(w.now, cmd); err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +116,8 @@ func TestImpossibleReshards(t *testing.T) {
 	if err := w.catalog.Check(&CreatePartitions{UUID: UUID{1}, Count: 9}); !errors.Is(err, ErrInvalidPartitions) {
 		t.Errorf("more partitions after a reshard: %v", err)
 	}
-	if _, err := w.catalog.Apply(w.now, &Reshard{UUID: UUID{1}, Next: 4, Expired: w.now + 1}); err != nil || len(w.lineage().KinesisShards) != 2 {
+	_, err := w.catalog.Apply(w.now, &Reshard{UUID: UUID{1}, Next: 4, Expired: w.now + 1})
+	if err != nil || len(w.lineage().KinesisShards) != 2 {
 		t.Errorf("expired Kinesis shards are kept: %v", err)
 	}
 }
@@ -150,7 +154,8 @@ func TestKinesisShardsKeepTheirRecords(t *testing.T) {
 				written[s.Number] = append(written[s.Number], w.shard.Append(w.now, 1, w.partition(s), Batch{Offsets: 1, Size: 1, Fenced: true}).Base)
 			}
 			l = w.lineage()
-			if most = max(most, len(l.Open)); err != nil || !l.covers() || len(w.topic().Partitions) != most || l.Generations[0].Resting() {
+			most = max(most, len(l.Open))
+			if err != nil || !l.covers() || len(w.topic().Partitions) != most || l.Generations[0].Resting() {
 				t.Fatalf("%d partitions for at most %d open Kinesis shards, %+v: %v", len(w.topic().Partitions), most, l, err)
 			}
 			for _, c := range cuts {

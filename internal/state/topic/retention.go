@@ -48,7 +48,8 @@ func (s *Partitions) retain(now record.LogTime, p *Partition, fx *Effects) {
 	set := p.topic.settings
 	start, why := p.start, removal.Age
 	for p.bytes > 0 && (p.expired(now) || p.oversize(set)) && (set.Lease == "" || p.oldestEnd() <= p.keep) {
-		if why = removal.Size; p.expired(now) {
+		why = removal.Size
+		if p.expired(now) {
 			why = removal.Age
 		}
 		from := max(start, p.start)

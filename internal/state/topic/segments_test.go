@@ -79,7 +79,8 @@ func TestTicksAreBoundedAndShared(t *testing.T) {
 	var fx Effects
 	for tick, want := range []int{retentionPerTick, retentionPerTick, retentionPerTick, 10} {
 		fx.Reset()
-		if s.Tick(at, false, &fx); len(fx.LogStarts) != want {
+		s.Tick(at, false, &fx)
+		if len(fx.LogStarts) != want {
 			t.Errorf("tick %d raised %d floors, want %d", tick, len(fx.LogStarts), want)
 		}
 		if next, ok := s.NextDeadline(); ok != (tick < 3) || ok && next > at {
@@ -166,7 +167,8 @@ func TestCheckpointCostsWhatChanged(t *testing.T) {
 		t.Errorf("after appends to 7 partitions a cut wrote %d pages", n)
 	}
 	set := *DefaultSettings()
-	if err := s.Apply(6, 1, &Define{After: 1, Revision: 2, Topics: []Definition{{Topic: 1, Revision: 2, Settings: &set}}}, &Effects{}); err != nil {
+	err := s.Apply(6, 1, &Define{After: 1, Revision: 2, Topics: []Definition{{Topic: 1, Revision: 2, Settings: &set}}}, &Effects{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if n := drain(); n != 2 {

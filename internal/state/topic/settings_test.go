@@ -125,7 +125,8 @@ func TestCheck(t *testing.T) {
 		{"as new as can be", s, 1, now, math.MaxInt64, ErrInvalidTimestamp},
 		{"stamped here", stamped, 1, math.MinInt64, math.MaxInt64, nil},
 	} {
-		if err := cmp.Or(c.s.CheckSize(c.size), c.s.CheckTimestamps(now, c.min, c.max)); !errors.Is(err, c.want) || (err == nil) != (c.want == nil) {
+		err := cmp.Or(c.s.CheckSize(c.size), c.s.CheckTimestamps(now, c.min, c.max))
+		if !errors.Is(err, c.want) || (err == nil) != (c.want == nil) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

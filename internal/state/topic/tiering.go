@@ -54,7 +54,12 @@ func TieringOf(config, defaults []Config) Tiering {
 		return n
 	}
 	on := get(tieredSetting) != "false"
-	return Tiering{Upload: on && get(copyDisableSetting) != "true", Evict: on, LocalMs: limit(localMsSetting), LocalBytes: limit(localBytesSetting)}
+	return Tiering{
+		Upload:     on && get(copyDisableSetting) != "true",
+		Evict:      on,
+		LocalMs:    limit(localMsSetting),
+		LocalBytes: limit(localBytesSetting),
+	}
 }
 
 // EffectiveConfigDefs is ConfigDefs with the defaults to show to clients: in a cluster that has

@@ -79,7 +79,11 @@ func TestRemovedEnd(t *testing.T) {
 func deletionWithGaps(t *testing.T, p *Partition, letters string) ShardCommand {
 	t.Helper()
 	markers := len(letters) - len(strings.TrimRight(letters, "AB"))
-	command, err := DecodeShardCommand((&DeleteRecords{Partition: p.id, Before: record.Offset(len(letters)), Gaps: int64(markers)}).AppendTo(nil))
+	command, err := DecodeShardCommand((&DeleteRecords{
+		Partition: p.id,
+		Before:    record.Offset(len(letters)),
+		Gaps:      int64(markers),
+	}).AppendTo(nil))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -118,7 +118,8 @@ func TestTransactionsAtRandom(t *testing.T) {
 			}
 		}
 		checkTransactions(t, rng, p, open, aborted)
-		if checkpoint.begin(); i%3 == 0 {
+		checkpoint.begin()
+		if i%3 == 0 {
 			checkpoint.step(t, 1)
 		}
 		if i%500 == 0 {

@@ -94,7 +94,8 @@ type trashPage struct {
 }
 
 func (p trashPage) appendTo(dst []byte) []byte {
-	if dst = codec.AppendUvarint(dst, p.count); p.trash == nil {
+	dst = codec.AppendUvarint(dst, p.count)
+	if p.trash == nil {
 		return dst
 	}
 	return codec.AppendBytes(codec.AppendVarint(codec.AppendVarint(dst, p.trash.At), p.trash.Until), p.trash.Bindings)

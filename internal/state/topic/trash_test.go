@@ -30,7 +30,9 @@ func TestAFullTrashGivesUpTheShortestLivedTopic(t *testing.T) {
 func TestTheTrashFollowsTimeBack(t *testing.T) {
 	c := NewCatalog()
 	for _, cmd := range []CatalogCommand{
-		&Bootstrap{Shards: []record.ShardID{1}}, &CreateTopic{UUID: uuid("t", 1), Name: "t", Partitions: 1}, &TrashTopic{UUID: uuid("t", 1), KeepMs: 50},
+		&Bootstrap{Shards: []record.ShardID{1}},
+		&CreateTopic{UUID: uuid("t", 1), Name: "t", Partitions: 1},
+		&TrashTopic{UUID: uuid("t", 1), KeepMs: 50},
 	} {
 		if _, err := c.Apply(9000, cmd); err != nil {
 			t.Fatal(err)

@@ -307,7 +307,8 @@ func (w *world) deliver(c *script.Command) string {
 	cmd := w.sent[c.Str("sent", "")]
 	if cmd == nil {
 		var ok bool
-		if cmd, ok = w.catalog.Pending(s); !ok {
+		cmd, ok = w.catalog.Pending(s)
+		if !ok {
 			return "nothing"
 		}
 	}

@@ -14,7 +14,8 @@ func (s *State) schedule(t *txn) {
 	} else {
 		deadline.Remove(&s.expiries, t)
 	}
-	switch t.timed = t.phase == Ongoing; {
+	t.timed = t.phase == Ongoing
+	switch {
 	case t.timed:
 		t.due = t.started + record.LogTime(t.timeout)
 		deadline.Set(&s.timeouts, t)

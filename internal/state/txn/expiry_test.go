@@ -48,7 +48,8 @@ func TestDeadlinesComeInOrder(t *testing.T) {
 		}
 		fx.Reset()
 		if at > now {
-			if s.Tick(at-1, false, &fx); len(fx.Decided) > 0 {
+			s.Tick(at-1, false, &fx)
+			if len(fx.Decided) > 0 {
 				t.Fatalf("decided before the time: %v", fx.Decided)
 			}
 			now = at

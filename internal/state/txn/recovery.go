@@ -108,7 +108,8 @@ func (s *State) Report() []Ended { return slices.Clone(s.recoveries.report) }
 // function is true, ordered by id.
 func (s *State) Affected(partition func(Partition) bool, group func(string) bool) (found []Ref) {
 	for _, t := range s.sorted() {
-		if (t.phase == Ongoing || t.phase == PrepareCommit) && (slices.ContainsFunc(t.partitions, partition) || slices.ContainsFunc(t.groups, group)) {
+		if (t.phase == Ongoing || t.phase == PrepareCommit) &&
+			(slices.ContainsFunc(t.partitions, partition) || slices.ContainsFunc(t.groups, group)) {
 			found = append(found, Ref{t.id, t.number})
 		}
 	}

@@ -97,7 +97,8 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool
 }
 
 func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
-	if dst = append(dst, pageVersion); k.kind == pageNode {
+	dst = append(dst, pageVersion)
+	if k.kind == pageNode {
 		batch, ok := s.snapshot.batches[record.NodeID(k.id)]
 		return codec.AppendUvarint(dst, batch), ok
 	}

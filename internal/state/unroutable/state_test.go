@@ -34,7 +34,8 @@ func TestApply(t *testing.T) {
 		s.Apply(1000, &cmd, func(id uint64) bool { return id != deleted })
 		s.Freeze()
 		s.EncodePages(func(key, value []byte) {
-			if stored[string(key)] = value; value == nil {
+			stored[string(key)] = value
+			if value == nil {
 				delete(stored, string(key))
 			}
 		}, func() bool { return true })

@@ -87,10 +87,12 @@ func TestSetLimitFreesSpace(t *testing.T) {
 	for i := range 4 {
 		d.Put(Key{"a", i}, []byte("x"))
 	}
-	if d.SetLimit(1); d.Put(Key{"b", 0}, []byte("xx")) || !d.Has(Key{"a", 3}) || len(files(t, fs)) != 1 {
+	d.SetLimit(1)
+	if d.Put(Key{"b", 0}, []byte("xx")) || !d.Has(Key{"a", 3}) || len(files(t, fs)) != 1 {
 		t.Errorf("%d bytes in the files %q", d.Size(), files(t, fs))
 	}
-	if New(fs, "cache", 100).SetLimit(100); len(files(t, fs)) != 0 {
+	New(fs, "cache", 100).SetLimit(100)
+	if len(files(t, fs)) != 0 {
 		t.Errorf("after a restart the folder has %q", files(t, fs))
 	}
 }

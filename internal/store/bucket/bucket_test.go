@@ -101,7 +101,8 @@ func TestOpenRefuses(t *testing.T) {
 		"s3://name/half":                       {AccessKey: "key"},
 		"s3://name/both":                       {AccessKey: "key", SecretKey: "hunter2", Role: true},
 	} {
-		if _, err := bucket.Open(url, bucket.Access{Credentials: c}); !errors.Is(err, bucket.ErrInvalid) || strings.Contains(err.Error(), "hunter2") {
+		_, err := bucket.Open(url, bucket.Access{Credentials: c})
+		if !errors.Is(err, bucket.ErrInvalid) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", url, err)
 		}
 	}

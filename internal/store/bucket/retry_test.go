@@ -61,7 +61,8 @@ func (b *brokenListings) List(ctx context.Context, prefix string, each func(buck
 	b.calls++
 	left := b.calls
 	return b.Bucket.List(ctx, prefix, func(info bucket.Info) error {
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			return bucket.ErrUnavailable
 		}
 		return each(info)

@@ -204,8 +204,11 @@ func (b *s3) Get(ctx context.Context, key string, offset, length int64) ([]byte,
 	var o minio.GetObjectOptions
 	if length >= 0 && length < math.MaxInt64-offset {
 		o.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1)) // HTTP has no empty range
-	} else if length = math.MaxInt64; offset > 0 {
-		o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	} else {
+		length = math.MaxInt64
+		if offset > 0 {
+			o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+		}
 	}
 	body, info, header, err := b.client.GetObject(ctx, b.name, b.prefix+key, o)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable { // the object ends before the offset
@@ -247,7 +250,8 @@ func (b *s3) List(ctx context.Context, prefix string, each func(Info) error) err
 	for attempts := 1; ; attempts++ {
 		var failure error
 		for o := range b.client.ListObjectsIter(ctx, b.name, options) {
-			if failure = o.Err; failure != nil {
+			failure = o.Err
+			if failure != nil {
 				break
 			}
 			options.StartAfter, attempts = o.Key, 1

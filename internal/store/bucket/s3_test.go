@@ -46,7 +46,12 @@ func startS3(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bo
 	}))
 	t.Cleanup(m.server.Close)
 	// A role's keys come from the mock, whatever the environment of the test says.
-	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"} {
+	for _, name := range []string{
+		"AWS_WEB_IDENTITY_TOKEN_FILE",
+		"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+		"AWS_CONTAINER_AUTHORIZATION_TOKEN",
+		"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+	} {
 		t.Setenv(name, "")
 	}
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", m.server.URL+"/role")
@@ -138,7 +143,10 @@ func TestS3FallsBackToMD5(t *testing.T) {
 		status int
 		want   string
 	}{
-		"verified": {0, "cc"}, "ignored": {http.StatusOK, "cmm"}, "invalid": {http.StatusBadRequest, "cmm"}, "unknown": {http.StatusNotImplemented, "cmm"},
+		"verified": {0, "cc"},
+		"ignored":  {http.StatusOK, "cmm"},
+		"invalid":  {http.StatusBadRequest, "cmm"},
+		"unknown":  {http.StatusNotImplemented, "cmm"},
 	} {
 		checksums := make(chan string, 4)
 		m := startS3(t, func(w http.ResponseWriter, r *http.Request) bool {
@@ -146,7 +154,8 @@ func TestS3FallsBackToMD5(t *testing.T) {
 				checksums <- "m"
 				return false
 			}
-			if checksums <- "c"; c.status != 0 {
+			checksums <- "c"
+			if c.status != 0 {
 				refuse(w, c.status, "InvalidArgument")
 			}
 			return c.status != 0

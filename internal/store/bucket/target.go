@@ -69,7 +69,8 @@ func (t *Target) Upload(ctx context.Context, u Upload) error {
 	metadata, conditional := map[string]string{tagHeader: u.Tag}, !t.unconditional.Load()
 	err := t.s3.upload(ctx, u.Key, u.Content, metadata, conditional)
 	if refusal := minio.ToErrorResponse(err); conditional && refusesCondition(&refusal) {
-		if err = t.s3.upload(ctx, u.Key, u.Content, metadata, false); err == nil && !t.unconditional.Swap(true) {
+		err = t.s3.upload(ctx, u.Key, u.Content, metadata, false)
+		if err == nil && !t.unconditional.Swap(true) {
 			t.log.Warn("the store refuses conditional writes, so two uploads of one name at the same moment can replace each other",
 				"bucket", t.s3.name, "code", refusal.Code, "error", refusal.Message)
 		}
@@ -81,7 +82,8 @@ func (t *Target) Upload(ctx context.Context, u Upload) error {
 // alone does not: S3 also uses it for a timeout, a damaged body and an expired token.
 func refusesCondition(r *minio.ErrorResponse) bool {
 	switch r.Code {
-	case "NotImplemented", "NotSupported", "UnsupportedHeader", "UnsupportedArgument", "UnsupportedOperation", "InvalidArgument", "InvalidRequest":
+	case "NotImplemented", "NotSupported", "UnsupportedHeader", "UnsupportedArgument",
+		"UnsupportedOperation", "InvalidArgument", "InvalidRequest":
 		return true
 	}
 	return r.StatusCode == http.StatusNotImplemented ||
@@ -91,7 +93,8 @@ func refusesCondition(r *minio.ErrorResponse) bool {
 // Tag returns an object's tag, or "" if it has none or does not exist.
 func (t *Target) Tag(ctx context.Context, key string) (string, error) {
 	info, err := t.s3.client.StatObject(ctx, t.s3.name, key, minio.StatObjectOptions{})
-	if err = t.s3.explain("looking for", key, err); errors.Is(err, ErrNotFound) {
+	err = t.s3.explain("looking for", key, err)
+	if errors.Is(err, ErrNotFound) {
 		return "", nil
 	}
 	return info.UserMetadata[tagHeader], err

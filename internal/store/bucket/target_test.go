@@ -83,7 +83,13 @@ func (h *hostOf) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestTargetWithoutDualStack(t *testing.T) {
 	for _, off := range []bool{false, true} {
 		var got hostOf
-		target, err := bucket.OpenTarget(bucket.TargetOptions{Name: "logs", Region: "eu-west-1", Credentials: staticKeys, Transport: &got, NoDualStack: off})
+		target, err := bucket.OpenTarget(bucket.TargetOptions{
+			Name:        "logs",
+			Region:      "eu-west-1",
+			Credentials: staticKeys,
+			Transport:   &got,
+			NoDualStack: off,
+		})
 		if err == nil {
 			err = target.Check(t.Context(), "")
 		}
@@ -96,7 +102,8 @@ func TestTargetWithoutDualStack(t *testing.T) {
 func TestBucketWithoutDualStack(t *testing.T) {
 	for _, off := range []bool{false, true} {
 		var got hostOf
-		b, err := bucket.OpenS3(&url.URL{Host: "logs", RawQuery: "region=eu-west-1"}, bucket.Access{Credentials: staticKeys, NoDualStack: off}, &got)
+		b, err := bucket.OpenS3(&url.URL{Host: "logs", RawQuery: "region=eu-west-1"},
+			bucket.Access{Credentials: staticKeys, NoDualStack: off}, &got)
 		if err == nil {
 			err = b.Put(t.Context(), "a", nil)
 		}
@@ -107,7 +114,13 @@ func TestBucketWithoutDualStack(t *testing.T) {
 }
 
 func TestTargetDropsOnlyARefusedCondition(t *testing.T) {
-	for code, dropped := range map[string]bool{"NotImplemented": true, "InvalidArgument": true, "BadDigest": false, "IncompleteBody": false, "InvalidToken": false} {
+	for code, dropped := range map[string]bool{
+		"NotImplemented":  true,
+		"InvalidArgument": true,
+		"BadDigest":       false,
+		"IncompleteBody":  false,
+		"InvalidToken":    false,
+	} {
 		m := startS3(t, func(w http.ResponseWriter, r *http.Request) bool {
 			conditional := r.Header.Get("If-None-Match") != ""
 			if conditional {

@@ -49,7 +49,8 @@ func (w *Watch) Waiting() (time.Duration, error) {
 
 func (w *Watch) observe(ctx context.Context, call func() error) error {
 	w.mu.Lock()
-	if w.pending++; !w.waiting {
+	w.pending++
+	if !w.waiting {
 		w.waiting, w.since = true, w.now()
 	}
 	w.mu.Unlock()

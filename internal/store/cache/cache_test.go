@@ -70,7 +70,8 @@ func TestBudget(t *testing.T) {
 		if n := total(c); n > (31+spareChunks)*chunk || has(t, c, File{WAL: 3}, 110) || !has(t, c, File{WAL: 3}, 125) {
 			t.Errorf("%d chunks at a limit of 30", n/chunk)
 		}
-		if c.Clear(); total(c) != 0 || c.Lent() != 0 {
+		c.Clear()
+		if total(c) != 0 || c.Lent() != 0 {
 			t.Errorf("%d bytes after Clear, %d lent", total(c), c.Lent())
 		}
 	}
@@ -92,7 +93,8 @@ func TestDrop(t *testing.T) {
 		t.Errorf("it has grown from %d to %d bytes", before, n)
 	}
 	c.Drop(File{WAL: 3})
-	if c.SetLimit(0); total(c) > least+chunk {
+	c.SetLimit(0)
+	if total(c) > least+chunk {
 		t.Errorf("%d bytes at the least limit", total(c))
 	}
 }
@@ -139,7 +141,8 @@ func TestUntrimmedChunksStay(t *testing.T) {
 	if large.Hold() || c.Lent() != 2*least {
 		t.Errorf("a chunk beyond the budget was kept, or %d bytes are lent", c.Lent())
 	}
-	if large.Release(); c.Lent() != 0 {
+	large.Release()
+	if c.Lent() != 0 {
 		t.Errorf("%d bytes are lent", c.Lent())
 	}
 }

@@ -51,7 +51,8 @@ func pagePrefix(g record.ShardID) []byte {
 func pageEnd(g record.ShardID) []byte {
 	b := pagePrefix(g)
 	for i := len(b) - 1; ; i-- {
-		if b[i]++; b[i] != 0 {
+		b[i]++
+		if b[i] != 0 {
 			return b
 		}
 	}

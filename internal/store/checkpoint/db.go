@@ -38,7 +38,8 @@ var errUnreadable = errors.New("its files are inconsistent")
 // IsDamage reports whether an error from Open, Load or Pages means missing or corrupt data, as
 // opposed to a failing or full disk.
 func IsDamage(err error) bool {
-	return errors.Is(err, errUnreadable) || errors.Is(err, ErrMissing) || errors.Is(err, ErrMixed) || errors.Is(err, errValue) || errors.Is(err, errChanged) ||
+	return errors.Is(err, errUnreadable) || errors.Is(err, ErrMissing) ||
+		errors.Is(err, ErrMixed) || errors.Is(err, errValue) || errors.Is(err, errChanged) ||
 		pebble.IsCorruptionError(err) || oserror.IsNotExist(err) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
@@ -98,7 +99,8 @@ func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (
 		err = ErrMissing
 	}
 	if err == nil {
-		if err = d.findCut(); err == nil && !o.ReadOnly {
+		err = d.findCut()
+		if err == nil && !o.ReadOnly {
 			err = d.removeStaged()
 		}
 		if err != nil {

@@ -202,7 +202,10 @@ func TestDump(t *testing.T) {
 	if err := Dump(fs, "db", &b); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"node 7", "wal from file 12", "group 300 applied", "level 1 file 2: 99 bytes", "partition 1 dropped false floors [{0 7} {255 9}]", "6b  5 bytes"} {
+	for _, want := range []string{
+		"node 7", "wal from file 12", "group 300 applied", "level 1 file 2: 99 bytes",
+		"partition 1 dropped false floors [{0 7} {255 9}]", "6b  5 bytes",
+	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the dump lacks %q:\n%s", want, b.String())
 		}

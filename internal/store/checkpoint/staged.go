@@ -111,7 +111,8 @@ func (s *stagedTable) Pages(yield func(key, value []byte) error) (err error) {
 	}
 	for kv := it.First(); kv != nil && err == nil; kv = it.Next() {
 		var value []byte
-		if value, _, err = kv.Value(nil); err == nil {
+		value, _, err = kv.Value(nil)
+		if err == nil {
 			err = yield(kv.K.UserKey[pagePrefixLen:], value)
 		}
 	}

@@ -140,7 +140,8 @@ func (d *DB) verifyWritten(want writtenFile) error {
 		return err
 	}
 	sum := crc32.New(castagnoli)
-	if _, err = io.CopyN(sum, f, want.size); err == nil && sum.Sum32() != want.crc || errors.Is(err, syscall.EIO) {
+	_, err = io.CopyN(sum, f, want.size)
+	if err == nil && sum.Sum32() != want.crc || errors.Is(err, syscall.EIO) {
 		err = errors.Join(errChanged, err)
 	}
 	return errors.Join(err, f.Close())

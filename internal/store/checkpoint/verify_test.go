@@ -53,7 +53,8 @@ func TestVerifyFindsAFlippedBit(t *testing.T) {
 			if err := d.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if d, err = Open(vfs.Default, dir, quiet, false); err != nil || pages(t, d, 1) != want {
+			d, err = Open(vfs.Default, dir, quiet, false)
+			if err != nil || pages(t, d, 1) != want {
 				t.Fatalf("pages are lost: %v", err)
 			}
 		} else if !IsDamage(found) {

@@ -86,7 +86,8 @@ func (f *File) load(i int) (again bool, err error) {
 	b, pages := &f.blocks[i], f.bytes[i*BlockSize:min((i+1)*BlockSize, len(f.bytes))]
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if again = b.loaded; again {
+	again = b.loaded
+	if again {
 		if present(pages) {
 			return false, nil
 		}

@@ -104,7 +104,8 @@ func (c *files) use(h *handle) {
 func (c *files) release(h *handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h.users--; h.users > 0 {
+	h.users--
+	if h.users > 0 {
 		return
 	}
 	if h.dropped {

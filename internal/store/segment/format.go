@@ -106,7 +106,8 @@ func parseFooter(b []byte, path string, at int64) (f footer, digest uint32, err 
 			return f, 0, damaged(path, at, "the footer names a section beyond the file")
 		}
 	}
-	if f.version = b[61]; f.version > Version {
+	f.version = b[61]
+	if f.version > Version {
 		return f, 0, fmt.Errorf("%s has format version %d; this version knows up to %d", path, f.version, Version)
 	}
 	f.runs, f.dataLen, f.num = le.Uint64(b[32:]), le.Uint64(b[40:]), le.Uint64(b[48:])

@@ -52,7 +52,8 @@ func (r *Reader) Open(path string, digest uint32) (*Index, []Span, error) {
 		return nil, nil, err
 	}
 	if x.Digest != digest {
-		return nil, nil, damaged(path, x.Size-footerSize, "it is not the run index that the checkpoint counts on (digest %08x, want %08x)", x.Digest, digest)
+		return nil, nil, damaged(path, x.Size-footerSize,
+			"it is not the run index that the checkpoint counts on (digest %08x, want %08x)", x.Digest, digest)
 	}
 	return x, spans, nil
 }

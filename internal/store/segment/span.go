@@ -41,7 +41,8 @@ func (d *decoder) span(prev *Span, version uint8) Span {
 	s.Last = s.First + record.Offset(d.uvarint())
 	s.MaxTimestamp = d.varint()
 	s.Runs, s.Bytes, s.Shared = d.uvarint(), d.uvarint(), d.uvarint()
-	if s.Records = uint64(s.Last-s.First) + 1; version > 1 {
+	s.Records = uint64(s.Last-s.First) + 1
+	if version > 1 {
 		s.Records = d.uvarint()
 	}
 	s.Block = prev.Block + uint32(d.uvarint())

@@ -16,7 +16,8 @@ func TestChainIsTheChecksumOfBodies(t *testing.T) {
 		body := make([]byte, n)
 		rngReader{newRNG(uint64(i))}.Read(body)
 		write(t, l, Frame{Kind: KindEntry, Group: 1, Index: 1, Body: body})
-		if chain = checksum(chain, body); l.w.chain != chain {
+		chain = checksum(chain, body)
+		if l.w.chain != chain {
 			t.Fatalf("the chain behind %d bytes is %08x, want %08x", n, l.w.chain, chain)
 		}
 	}

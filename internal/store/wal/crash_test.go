@@ -361,7 +361,8 @@ func crashRepeatedly(t *testing.T, seed uint64, disk crashFS) (cases int) {
 				return nil
 			}
 			inHook = true
-			if last--; last == 0 {
+			last--
+			if last == 0 {
 				next = w.crash(rng)
 			} else if w.l != nil && rng.IntN(4) == 0 {
 				w.crash(newRNG(rng.Uint64())).l.Close()

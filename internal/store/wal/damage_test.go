@@ -203,7 +203,8 @@ func TestErrors(t *testing.T) {
 			calls := 0
 			o := testOptions(nil, uint64(n))
 			o.FS = errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-				if calls++; calls == n+1 {
+				calls++
+				if calls == n+1 {
 					return syscall.EIO
 				}
 				return nil
@@ -276,7 +277,8 @@ func TestErrorsOfRecovery(t *testing.T) {
 		o := testOptions(nil, 1)
 		o.FileSize, o.From = MinFileSize, frames[0].pos.File
 		o.FS = errorfs.Wrap(disk, errorfs.InjectorFunc(func(errorfs.Op) error {
-			if calls++; calls == n {
+			calls++
+			if calls == n {
 				return syscall.EIO
 			}
 			return nil
@@ -308,7 +310,11 @@ func TestSyncThatFailedIsNotTrusted(t *testing.T) {
 	write(t, l, entry(1, 1, "synced"))
 	fs.FailSyncs(true)
 	var failed error
-	l.Append(&Batch{Frames: []Frame{entry(1, 2, strings.Repeat("not synced", 2000))}, Sync: true, Done: func(_ []Position, err error) { failed = err }})
+	l.Append(&Batch{
+		Frames: []Frame{entry(1, 2, strings.Repeat("not synced", 2000))},
+		Sync:   true,
+		Done:   func(_ []Position, err error) { failed = err },
+	})
 	l.Flush()
 	if !errors.Is(failed, ErrLogDead) {
 		t.Fatalf("done with %v after a failed sync", failed)

@@ -99,7 +99,10 @@ func TestIdleMark(t *testing.T) {
 func TestMarkFitsAtTheEnd(t *testing.T) {
 	l, _ := open(t, testOptions(vfs.NewMem(), 1))
 	room := int(testSize - 3*headerSize - endRoom)
-	l.Append(&Batch{Done: func([]Position, error) {}, Frames: []Frame{entry(1, 1, strings.Repeat("a", room/2)), entry(1, 2, strings.Repeat("b", room/2-1))}})
+	l.Append(&Batch{
+		Done:   func([]Position, error) {},
+		Frames: []Frame{entry(1, 1, strings.Repeat("a", room/2)), entry(1, 2, strings.Repeat("b", room/2-1))},
+	})
 	l.Append(&Batch{Done: func(pos []Position, err error) {
 		if pos[0].File != 2 {
 			t.Errorf("a frame was put where the mark belongs: %v, %v", pos, err)
@@ -160,13 +163,17 @@ func TestRun(t *testing.T) {
 			var done sync.WaitGroup
 			for i := range each {
 				done.Add(1)
-				l.Append(&Batch{Frames: []Frame{entry(record.ShardID(g), record.Index(i), fmt.Sprint(i))}, Sync: true, Done: func(pos []Position, err error) {
-					if err != nil || len(pos) != 1 || next != i {
-						t.Errorf("writer %d: batch %d done after %d, %v", g, i, next, err)
-					}
-					next = i + 1
-					done.Done()
-				}})
+				l.Append(&Batch{
+					Frames: []Frame{entry(record.ShardID(g), record.Index(i), fmt.Sprint(i))},
+					Sync:   true,
+					Done: func(pos []Position, err error) {
+						if err != nil || len(pos) != 1 || next != i {
+							t.Errorf("writer %d: batch %d done after %d, %v", g, i, next, err)
+						}
+						next = i + 1
+						done.Done()
+					},
+				})
 			}
 			done.Wait()
 		})

@@ -347,7 +347,8 @@ func (l *Log) Free(nums ...FileNum) error {
 		// Release the file, which allows its reuse, only after the new name is durable.
 		defer l.files.release(f)
 		err := osfs.Insist(l.o.FS, l.makeRoom).Rename(f.path, l.pool.path(next.id))
-		if missing = oserror.IsNotExist(err); err != nil && !missing {
+		missing = oserror.IsNotExist(err)
+		if err != nil && !missing {
 			return l.die(fmt.Errorf("rename a freed wal file: %w", err))
 		}
 	}

@@ -65,7 +65,8 @@ func (l *Log) mayOverlap() bool {
 func (l *Log) hasBacklog() bool {
 	size := 0
 	for _, b := range l.work[l.done:] {
-		if size += b.size; size >= leastStepBytes {
+		size += b.size
+		if size >= leastStepBytes {
 			return true
 		}
 	}

@@ -127,7 +127,8 @@ func TestCommitsFinishInOrder(t *testing.T) {
 	if _, got := open(t, Options{FS: s.fs.Crash(nil), Dir: "/wal"}); len(got) > 0 {
 		t.Errorf("a crash leaves %d frames after a gap", len(got))
 	}
-	if s.complete(0, nil); !slices.Equal(s.done, []record.Index{1, 2, 3}) || s.Pending() {
+	s.complete(0, nil)
+	if !slices.Equal(s.done, []record.Index{1, 2, 3}) || s.Pending() {
 		t.Fatalf("with all writes: done %v", s.done)
 	}
 	if _, got := open(t, Options{FS: s.fs.Crash(nil), Dir: "/wal", End: s.End()}); len(got) != 3 {
@@ -158,7 +159,8 @@ func TestANewFileWaitsForWritesInFlight(t *testing.T) {
 	for i := range s.disk.writes {
 		s.complete(i, nil)
 	}
-	if s.Flush(); s.Active() != 2 || len(s.done) != 2 {
+	s.Flush()
+	if s.Active() != 2 || len(s.done) != 2 {
 		t.Errorf("file %d, done %v", s.Active(), s.done)
 	}
 }

@@ -23,7 +23,8 @@ func TestStepFollowsTheDisk(t *testing.T) {
 		}
 		flush(100)
 		for i := range 100 {
-			if flush(p.bytes.Load()); i == 50 {
+			flush(p.bytes.Load())
+			if i == 50 {
 				p.flushed(100, true, 0, time.Second) // a stall changes nothing for long
 				p.flushed(1<<20, true, 0, time.Second)
 			}
@@ -31,7 +32,8 @@ func TestStepFollowsTheDisk(t *testing.T) {
 		if got := p.bytes.Load(); got < c.least || got > c.most {
 			t.Errorf("%s: steps of %d bytes, want %d to %d", name, got, c.least, c.most)
 		}
-		if p.flushed(1<<20, false, 2*smallMemory, 2*smallMemory+stepTime); p.bytes.Load() != stepBytes {
+		p.flushed(1<<20, false, 2*smallMemory, 2*smallMemory+stepTime)
+		if p.bytes.Load() != stepBytes {
 			t.Errorf("%s: steps stay short without small batches", name)
 		}
 	}

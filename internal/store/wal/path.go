@@ -54,7 +54,8 @@ func TakeRoom(fs vfs.FS, path string, size int64) error {
 	if err != nil {
 		return fmt.Errorf("create a reserve file: %w", err)
 	}
-	if _, err = takeBlocks(fs, h, size); err == nil {
+	_, err = takeBlocks(fs, h, size)
+	if err == nil {
 		err = h.Sync()
 	}
 	if err = errors.Join(err, h.Close()); err != nil {

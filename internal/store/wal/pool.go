@@ -288,7 +288,8 @@ func (p *pool) fill() (more bool, err error) {
 	if err := p.h.SyncData(); err != nil {
 		return false, p.ignoreFull(p.abandon(err))
 	}
-	if p.file.written += n; p.file.written < p.size {
+	p.file.written += n
+	if p.file.written < p.size {
 		return true, nil
 	}
 	err = p.endFill()

@@ -255,7 +255,8 @@ func TestFillReserves(t *testing.T) {
 		b := &Batch{Frames: []Frame{entry(1, 1, half)}, Sync: true, Reserve: true}
 		b.Done = func(_ []Position, e error) { err = e }
 		l.Append(b)
-		if l.Flush(); err != nil {
+		l.Flush()
+		if err != nil {
 			t.Errorf("batch %d: %v", i, err)
 		}
 	}

@@ -64,8 +64,10 @@ func (v *Verifier) Check(b []byte) error {
 
 // header checks the complete header in v.head, and returns the reason why it is invalid, or "".
 func (v *Verifier) header() (reason string) {
-	if v.frameAt = v.off - headerSize; v.frameAt == 0 {
-		if v.file, reason = decodeFileHeader(v.head); reason != "" {
+	v.frameAt = v.off - headerSize
+	if v.frameAt == 0 {
+		v.file, reason = decodeFileHeader(v.head)
+		if reason != "" {
 			return reason
 		}
 		v.sequence, v.chain, v.want = v.file.first, v.file.salt, v.file.salt

@@ -87,7 +87,8 @@ func TestDeadLettersOutcomes(t *testing.T) {
 	mustPublish(t, n, q, "a")
 	work(t, n, q, nil).settle(queues.Reject, 0, 1)
 	want(t, "without a target", n.accountOf("lossy"), "1 = 0 held + 0 acknowledged + 1 rejected undeliverable")
-	if a := n.accountsOf(q.Partition()).Queue; a.UndeliverableAt == 0 || a.Removed.With(removal.Undeliverable) != 1 || !strings.Contains(log.String(), "queue=lossy") {
+	a := n.accountsOf(q.Partition()).Queue
+	if a.UndeliverableAt == 0 || a.Removed.With(removal.Undeliverable) != 1 || !strings.Contains(log.String(), "queue=lossy") {
 		t.Errorf("the loss is not dated or not logged: %+v\n%s", a, &log)
 	}
 }
@@ -104,12 +105,18 @@ func TestAtLeastOnceKeepsDeadLettersUntilThereIsATarget(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			n := Start(t, Options{})
 			spec := broker.QueueSpec{Name: "q", Durable: true, Settings: queues.DefaultQueueSettings()}
-			if deadTo("dead")(&spec.Settings); c.argument != "" {
+			deadTo("dead")(&spec.Settings)
+			if c.argument != "" {
 				spec.Arguments = route.AppendText(nil, "x-dead-letter-strategy", c.argument)
 			}
 			q, _, err := n.Declare(spec)
 			if err == nil && c.policy != "" {
-				p := &metadata.Policy{Name: "p", Pattern: "q", ApplyTo: route.ToQueues, Definition: route.AppendText(nil, "dead-letter-strategy", c.policy)}
+				p := &metadata.Policy{
+					Name:       "p",
+					Pattern:    "q",
+					ApplyTo:    route.ToQueues,
+					Definition: route.AppendText(nil, "dead-letter-strategy", c.policy),
+				}
 				err = n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, p, func(_ bool, err error) { done(err) }) })
 			}
 			if err != nil {

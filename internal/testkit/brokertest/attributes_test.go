@@ -17,15 +17,26 @@ func changed(n *Node, q *queues.Queue, c metadata.QueueChange) error {
 // A queue's protocol attributes change atomically with its settings, and survive a crash.
 func TestProtocolAttributes(t *testing.T) {
 	n := Start(t, Options{})
-	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: queues.DefaultQueueSettings(), ProtocolAttributes: []byte("one")})
+	q, created, err := n.Declare(broker.QueueSpec{
+		Name:               "jobs",
+		Durable:            true,
+		Settings:           queues.DefaultQueueSettings(),
+		ProtocolAttributes: []byte("one"),
+	})
 	if err != nil || !created || string(q.Topic().ProtocolAttributes) != "one" {
 		t.Fatalf("declared with %q: %v %v", q.Topic().ProtocolAttributes, created, err)
 	}
-	if _, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: queues.DefaultQueueSettings(), ProtocolAttributes: []byte("other")}); created || err != nil {
+	if _, created, err := n.Declare(broker.QueueSpec{
+		Name:               "jobs",
+		Durable:            true,
+		Settings:           queues.DefaultQueueSettings(),
+		ProtocolAttributes: []byte("other"),
+	}); created || err != nil {
 		t.Errorf("declared again with other notes: %v %v", created, err)
 	}
 	parsed := q.Topic().ReadProtocolAttributes(shard.SQSAttributes, func(t *shard.Topic) any { return string(t.ProtocolAttributes) + "!" })
-	if again := q.Topic().ReadProtocolAttributes(shard.SQSAttributes, func(*shard.Topic) any { return "?" }); parsed != "one!" || again != parsed {
+	again := q.Topic().ReadProtocolAttributes(shard.SQSAttributes, func(*shard.Topic) any { return "?" })
+	if parsed != "one!" || again != parsed {
 		t.Errorf("parsed as %v, then %v", parsed, again)
 	}
 
@@ -44,7 +55,8 @@ func TestProtocolAttributes(t *testing.T) {
 	n = n.Crash(true)
 	n.Settle()
 	q = n.Queue("", "jobs")
-	if got := q.Topic(); string(got.ProtocolAttributes) != "two" || q.Settings().MaxLength != 7 || q.OwnSettings().MaxLength != 7 || got.Created == 0 {
+	got := q.Topic()
+	if string(got.ProtocolAttributes) != "two" || q.Settings().MaxLength != 7 || q.OwnSettings().MaxLength != 7 || got.Created == 0 {
 		t.Errorf("after a crash: notes %q, at most %d messages, created at %d", got.ProtocolAttributes, q.Settings().MaxLength, got.Created)
 	}
 
@@ -55,7 +67,8 @@ func TestProtocolAttributes(t *testing.T) {
 	}
 	s = q.OwnSettings()
 	s.MaxLength = 2
-	if err := changed(n, q, metadata.QueueChange{Was: []byte("two"), Settings: &s}); err != nil || q.Settings().MaxLength != 2 || q.Topic().ProtocolAttributes != nil {
+	if err := changed(n, q, metadata.QueueChange{Was: []byte("two"), Settings: &s}); err != nil ||
+		q.Settings().MaxLength != 2 || q.Topic().ProtocolAttributes != nil {
 		t.Errorf("%v: at most %d messages, notes %q", err, q.Settings().MaxLength, q.Topic().ProtocolAttributes)
 	}
 
@@ -65,7 +78,8 @@ func TestProtocolAttributes(t *testing.T) {
 	if err := changed(n, log, metadata.QueueChange{Settings: &s}); !errors.Is(err, broker.ErrNotQueue) {
 		t.Errorf("settings for a topic: %v", err)
 	}
-	if err := changed(n, log, metadata.QueueChange{ProtocolAttributes: []byte("x")}); err != nil || string(log.Topic().ProtocolAttributes) != "x" {
+	if err := changed(n, log, metadata.QueueChange{ProtocolAttributes: []byte("x")}); err != nil ||
+		string(log.Topic().ProtocolAttributes) != "x" {
 		t.Errorf("notes of a topic: %q, %v", log.Topic().ProtocolAttributes, err)
 	}
 	if err := n.Delete("log"); err != nil {

@@ -22,14 +22,16 @@ func TestAWriteWaitsForTheHolderOfAClaim(t *testing.T) {
 		n.Items.WithClaim(nil, key, func(done func(error)) { finish = done }, func(error) {})
 		n.Settle()
 		n.Items.PutItem(nil, &item.Put{Key: key}, true, func(_ *item.Item, err error) { written = err })
-		if n.Advance(time.Second); !errors.Is(written, errNoAnswer) {
+		n.Advance(time.Second)
+		if !errors.Is(written, errNoAnswer) {
 			t.Fatalf("%s: the write answers %v while the claim is held", c.name, written)
 		}
 		if c.outcome == nil {
 			n.MustDeclare(c.name)
 		}
 		finish(c.outcome)
-		if n.Advance(10 * time.Second); !errors.Is(written, c.want) {
+		n.Advance(10 * time.Second)
+		if !errors.Is(written, c.want) {
 			t.Errorf("%s: the write answers %v, want %v", c.name, written, c.want)
 		}
 	}

@@ -58,7 +58,8 @@ func (n *coldNode) load() {
 // evict lets the node upload, and then evicts all that is tiered.
 func (n *coldNode) evict(p *shard.Partition) {
 	n.t.Helper()
-	if n.Advance(time.Minute); len(p.Replica().Tiered()) < 2 {
+	n.Advance(time.Minute)
+	if len(p.Replica().Tiered()) < 2 {
 		n.t.Fatalf("the partition has %d objects", len(p.Replica().Tiered()))
 	}
 	n.Store.SetLocalStart(p.Shard(), 1, p.ID(), p.Replica().TieredEnd())
@@ -110,7 +111,8 @@ func TestLoadWakesWaiter(t *testing.T) {
 		w.Wait([]shard.Interest{{Partition: p, Seen: p.Replica().HighWatermark(), Cold: err}}, 1, time.Hour)
 		before := woken
 		n.load()
-		if waits++; before != waits-1 || woken != waits {
+		waits++
+		if before != waits-1 || woken != waits {
 			t.Fatalf("wait %d: woken %d times before the load, and %d after", waits, before, woken)
 		}
 	}
@@ -149,7 +151,8 @@ func TestTieredGapsAreFound(t *testing.T) {
 	for i := range 10 {
 		n.must(x.write(p, 0, strings.Repeat("x", 1000), "y"))
 		ended := n.end(x, i%2 == 0)
-		if n.Settle(); ended.err != nil {
+		n.Settle()
+		if ended.err != nil {
 			t.Fatal(ended.err)
 		}
 		x.producer, x.epoch = ended.reply.Producer, ended.reply.Epoch
@@ -177,7 +180,8 @@ func TestQueueWaitsForTieredMessages(t *testing.T) {
 	n.Advance(5 * time.Second)
 	want(t, "during the outage", counts(q), "ready 100 unacked 0")
 	n.bucket.Fail(nil)
-	if n.Advance(5 * time.Second); !slices.Equal(w.got, coldMessages()) {
+	n.Advance(5 * time.Second)
+	if !slices.Equal(w.got, coldMessages()) {
 		t.Errorf("%d messages were delivered", len(w.got))
 	}
 }
@@ -189,7 +193,8 @@ func TestTieredMessagesAreDeadLetteredOffTheLoop(t *testing.T) {
 	w := work(t, n.Node, q, nil)
 	n.evict(q.Partition())
 	w.settle(queues.Reject, 0, 20)
-	if n.Settle(); n.Cold().Status().Loads != 0 || target.Stats().Ready != 0 {
+	n.Settle()
+	if n.Cold().Status().Loads != 0 || target.Stats().Ready != 0 {
 		t.Fatalf("before any load ran: %+v, target %s", n.Cold().Status(), counts(target))
 	}
 	n.bucket.Fail(bucket.ErrUnavailable)
@@ -206,7 +211,9 @@ func TestRedisGroupReadsTieredEntries(t *testing.T) {
 	n := startCold(t)
 	p, values, _ := n.coldTopic()
 	if err := n.Ask(func(done func(error)) {
-		n.RedisGroups.Propose(nil, p, nil, &redisstream.Create{In: redisstream.In{Partition: p.ID(), Group: "g"}}, func(_ any, err error) { done(err) })
+		n.RedisGroups.Propose(nil, p, nil, &redisstream.Create{In: redisstream.In{Partition: p.ID(), Group: "g"}}, func(_ any, err error) {
+			done(err)
+		})
 	}); err != nil {
 		t.Fatal(err)
 	}

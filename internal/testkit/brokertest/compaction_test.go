@@ -111,7 +111,11 @@ func (n *Node) want(p *shard.Partition, when, want string) {
 // compacted creates a compacted topic of one partition with short segments.
 func (n *Node) compacted(config ...string) *shard.Partition {
 	n.tb.Helper()
-	all := []metadata.Config{{Name: "cleanup.policy", Value: "compact"}, {Name: "segment.ms", Value: "1000"}, {Name: "min.cleanable.dirty.ratio", Value: "0.01"}}
+	all := []metadata.Config{
+		{Name: "cleanup.policy", Value: "compact"},
+		{Name: "segment.ms", Value: "1000"},
+		{Name: "min.cleanable.dirty.ratio", Value: "0.01"},
+	}
 	for _, c := range config {
 		k, v, _ := strings.Cut(c, "=")
 		all = slices.DeleteFunc(all, func(a metadata.Config) bool { return a.Name == k })
@@ -273,7 +277,8 @@ func TestTombstonesStayWhileATableNeedsThem(t *testing.T) {
 		n.Settle()
 		p = n.Metadata.Topic("t").Partitions[0]
 		compactLater()
-		if n.want(p, name, c.want); c.want != "" {
+		n.want(p, name, c.want)
+		if c.want != "" {
 			change(&relation.Change{Drop: []relation.Key{table.Key()}}, nil)
 			compactLater()
 			n.want(p, "after the table was dropped", "")

@@ -41,7 +41,8 @@ func TestConsumerThatHoldsUpOthersIsRemoved(t *testing.T) {
 				if c.releases {
 					owned = kept
 				}
-				if b = n.beat("b", b.Epoch, nil); len(b.Assignment) > 0 && at < 0 {
+				b = n.beat("b", b.Epoch, nil)
+				if len(b.Assignment) > 0 && at < 0 {
 					at = second
 				}
 				n.Advance(7 * time.Second)

@@ -42,7 +42,11 @@ func (c *replicatedQueue) publish(values ...string) {
 	c.t.Helper()
 	n := c.nodes[1]
 	c.must(func(done func(error)) {
-		n.Queues.Publish(&queues.Publish{Batch: Batch(values...), Targets: []*queues.Queue{n.Queue("", "q")}, Done: func(p *queues.Publish) { done(p.Err) }})
+		n.Queues.Publish(&queues.Publish{
+			Batch:   Batch(values...),
+			Targets: []*queues.Queue{n.Queue("", "q")},
+			Done:    func(p *queues.Publish) { done(p.Err) },
+		})
 	})
 }
 
@@ -263,7 +267,8 @@ func TestCreditDrainWaitsForMemory(t *testing.T) {
 		clients = append(clients, client)
 	}
 	w.beginDrain(5000)
-	if w.n.Advance(time.Second); slices.Contains(w.got, "|") {
+	w.n.Advance(time.Second)
+	if slices.Contains(w.got, "|") {
 		t.Fatalf("without memory, the drain ends after %d records", len(w.got)-1)
 	}
 	for _, client := range clients {

@@ -11,7 +11,12 @@ import (
 // publishWithKey publishes a batch with a deduplication key.
 func publishWithKey(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.Answer {
 	t.Helper()
-	p := &queues.Publish{Batch: Batch(value), Targets: []*queues.Queue{q}, Info: queues.BatchInfo{Bytes: int64(len(value))}, Done: func(*queues.Publish) {}}
+	p := &queues.Publish{
+		Batch:   Batch(value),
+		Targets: []*queues.Queue{q},
+		Info:    queues.BatchInfo{Bytes: int64(len(value))},
+		Done:    func(*queues.Publish) {},
+	}
 	p.Conditions.DedupKey[0] = key
 	n.Queues.Publish(p)
 	n.Settle()

@@ -78,7 +78,11 @@ func TestConsumerTimeoutOfTheServer(t *testing.T) {
 func TestDeclaredOverflow(t *testing.T) {
 	n := Start(t, Options{})
 	head := route.AppendText(nil, "x-overflow", "drop-head")
-	for name, args := range map[string]route.Table{"silent": nil, "declared": head, "quorum": route.AppendText(head, "x-queue-type", "quorum")} {
+	for name, args := range map[string]route.Table{
+		"silent":   nil,
+		"declared": head,
+		"quorum":   route.AppendText(head, "x-queue-type", "quorum"),
+	} {
 		if _, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Arguments: args}); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +90,8 @@ func TestDeclaredOverflow(t *testing.T) {
 	overflows := func(want string) {
 		t.Helper()
 		n.Settle()
-		got := fmt.Sprint(n.Queue("/", "silent").Settings().Overflow, n.Queue("/", "declared").Settings().Overflow, n.Queue("/", "quorum").Settings().Overflow)
+		got := fmt.Sprint(n.Queue("/", "silent").Settings().Overflow,
+			n.Queue("/", "declared").Settings().Overflow, n.Queue("/", "quorum").Settings().Overflow)
 		if got != want {
 			t.Errorf("the queues overflow by %s, want %s", got, want)
 		}
@@ -111,7 +116,9 @@ func TestDeliveryLimitOfPolicies(t *testing.T) {
 	own := queues.DefaultQueueSettings()
 	own.DeliveryLimit = 7
 	for _, spec := range []broker.QueueSpec{
-		{Name: "classic"}, {Name: "declared", Settings: own, Arguments: route.AppendInteger(nil, "x-delivery-limit", 7)}, {Name: "quorum", Arguments: quorum},
+		{Name: "classic"},
+		{Name: "declared", Settings: own, Arguments: route.AppendInteger(nil, "x-delivery-limit", 7)},
+		{Name: "quorum", Arguments: quorum},
 	} {
 		spec.Durable = true
 		if _, _, err := n.Declare(spec); err != nil {

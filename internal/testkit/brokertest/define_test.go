@@ -88,7 +88,8 @@ func TestDeclareBindRoute(t *testing.T) {
 	if list := bindingsOf(n, "/"); len(list) != 3 || list[2].Destination != "logs" || !list[2].ToExchange {
 		t.Errorf("bindings: %+v", list)
 	}
-	if _, err := r.Route([]byte("nix"), nil, nil); !errors.Is(err, broker.ErrUnknownExchange) || err.Error() != "no exchange 'nix' in vhost '/'" {
+	if _, err := r.Route([]byte("nix"), nil, nil); !errors.Is(err, broker.ErrUnknownExchange) ||
+		err.Error() != "no exchange 'nix' in vhost '/'" {
 		t.Errorf("an unknown exchange: %v", err)
 	}
 	if _, err := r.Route([]byte("amq.rabbitmq.trace"), nil, nil); !errors.Is(err, broker.ErrInternalExchange) {
@@ -145,11 +146,13 @@ func TestRedeclare(t *testing.T) {
 		}
 	}
 	n.Create("topic", 2)
-	if _, created, err := n.Declare(broker.QueueSpec{Name: "topic", Durable: true}); err != nil || created || len(n.QueuesOf("/", "topic")) != 2 {
+	_, created, err := n.Declare(broker.QueueSpec{Name: "topic", Durable: true})
+	if err != nil || created || len(n.QueuesOf("/", "topic")) != 2 {
 		t.Errorf("the name of a topic: %v, %v, %v", created, err, n.QueuesOf("/", "topic"))
 	}
 	single := n.Create("single", 1)
-	if q, created, err := n.Declare(broker.QueueSpec{Name: "single", Durable: true}); err != nil || created || q != n.Queue("/", "single") || q.Topic() != single {
+	if q, created, err := n.Declare(broker.QueueSpec{Name: "single", Durable: true}); err != nil ||
+		created || q != n.Queue("/", "single") || q.Topic() != single {
 		t.Errorf("the name of a topic of one partition: %v %v", created, err)
 	}
 	if _, err := n.TryCreate("q", 1); !errors.Is(err, broker.ErrTopicExists) {
@@ -254,7 +257,8 @@ func TestTenants(t *testing.T) {
 		t.Fatal(err)
 	}
 	same := n.MustDeclare("q")
-	if q == same || n.Queue("acme", "q") != q || n.Queue("/", "q") != same || n.Metadata.Topic("q") != same.Topic() || n.Metadata.TopicByID(q.Topic().UUID) != nil {
+	if q == same || n.Queue("acme", "q") != q || n.Queue("/", "q") != same ||
+		n.Metadata.Topic("q") != same.Topic() || n.Metadata.TopicByID(q.Topic().UUID) != nil {
 		t.Error("two tenants share a queue")
 	}
 	if err := n.Binds(metadata.Binding{Tenant: "acme", Source: "amq.direct", Destination: "q", Key: "k"}); err != nil {
@@ -434,7 +438,8 @@ func TestQueueExpires(t *testing.T) {
 
 func TestUsers(t *testing.T) {
 	n := Start(t, Options{})
-	if !n.Metadata.Authenticate("guest", "guest", true) || n.Metadata.Authenticate("guest", "guest", false) || !n.Metadata.MayEnter("guest", "/") {
+	if !n.Metadata.Authenticate("guest", "guest", true) ||
+		n.Metadata.Authenticate("guest", "guest", false) || !n.Metadata.MayEnter("guest", "/") {
 		t.Error("the default user is not let in, or from afar")
 	}
 	created := false
@@ -459,10 +464,12 @@ func TestUsers(t *testing.T) {
 	may := func(a access.Action, name string) bool {
 		return n.Authorize(who, a, access.Resource{Tenant: "/", Type: access.Topic, Name: name}) == nil
 	}
-	if !n.Metadata.Authenticate("app", "secret", false) || !may(access.Create, "q1") || may(access.Create, "x") || may(access.Produce, "q1") || !may(access.Consume, "x") {
+	if !n.Metadata.Authenticate("app", "secret", false) || !may(access.Create, "q1") ||
+		may(access.Create, "x") || may(access.Produce, "q1") || !may(access.Consume, "x") {
 		t.Error("the user, or what it may do, has changed by a crash")
 	}
-	if n.Authorize(access.Principal{Loopback: true}, access.Create, access.Resource{}) != nil || n.Authorize(access.Principal{}, access.Create, access.Resource{}) == nil {
+	if n.Authorize(access.Principal{Loopback: true}, access.Create, access.Resource{}) != nil ||
+		n.Authorize(access.Principal{}, access.Create, access.Resource{}) == nil {
 		t.Error("who gives no name is trusted on this machine alone")
 	}
 	if err := n.Ask(func(done func(error)) { n.Metadata.DeleteUser(nil, "app", done) }); err != nil || n.Metadata.User("app") != nil {
@@ -495,14 +502,29 @@ func TestPolicies(t *testing.T) {
 	tight := declare("work.tight", func(s *queues.QueueSettings) {
 		s.MaxLength, s.DeadLetter, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow = 10, true, "own", "key", queues.RejectPublish
 	}, route.AppendText(nil, "x-overflow", "reject-publish"))
-	definition := route.AppendText(route.AppendText(route.AppendInteger(nil, "max-length", 50), "dead-letter-exchange", "dlx"), "overflow", "reject-publish-dlx")
-	put(metadata.Policy{Name: "work", Pattern: "^work", ApplyTo: route.ToQueues, Definition: route.AppendInteger(definition, "retry-first-ms", 100)})
+	definition := route.AppendText(
+		route.AppendText(route.AppendInteger(nil, "max-length", 50), "dead-letter-exchange", "dlx"),
+		"overflow",
+		"reject-publish-dlx",
+	)
+	put(metadata.Policy{
+		Name:       "work",
+		Pattern:    "^work",
+		ApplyTo:    route.ToQueues,
+		Definition: route.AppendInteger(definition, "retry-first-ms", 100),
+	})
 	wantPolicySettings(t, plain, "50 true true dlx, 2 100")
 	wantPolicySettings(t, tight, "10 true false own,key 1 100")
 	later := declare("work.later", func(*queues.QueueSettings) {})
 	wantPolicySettings(t, later, "50 true true dlx, 2 100")
 	wantPolicySettings(t, n.MustDeclare("other"), "-1 false false , 0 0")
-	put(metadata.Policy{Name: "all", Operator: true, Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendText(route.AppendInteger(nil, "max-length", 20), "overflow", "drop-head")})
+	put(metadata.Policy{
+		Name:       "all",
+		Operator:   true,
+		Pattern:    "",
+		ApplyTo:    route.ToAll,
+		Definition: route.AppendText(route.AppendInteger(nil, "max-length", 20), "overflow", "drop-head"),
+	})
 	wantPolicySettings(t, plain, "20 true true dlx, 0 100")
 	wantPolicySettings(t, tight, "10 true false own,key 1 100")
 	n = n.Crash(false)
@@ -528,7 +550,8 @@ func TestPolicies(t *testing.T) {
 	}
 	wantPolicySettings(t, plain, "-1 false false , 0 0")
 	wantPolicySettings(t, n.Queue("/", "work.tight"), "10 true false own,key 1 0")
-	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "/", "work", false, done) }); !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
+	err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "/", "work", false, done) })
+	if !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
 		t.Errorf("%v, policies were %v", err, names)
 	}
 }
@@ -537,7 +560,9 @@ func TestPolicies(t *testing.T) {
 func wantPolicySettings(t *testing.T, q *queues.Queue, want string) {
 	t.Helper()
 	s := q.Settings()
-	if got := fmt.Sprintf("%d %t %t %s,%s %d %d", s.MaxLength, s.DeadLetter, s.KeepKeys, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow, s.Retry.First); got != want {
+	got := fmt.Sprintf("%d %t %t %s,%s %d %d",
+		s.MaxLength, s.DeadLetter, s.KeepKeys, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow, s.Retry.First)
+	if got != want {
 		t.Errorf("%s: %s, want %s", q.Name(), got, want)
 	}
 }

@@ -17,7 +17,8 @@ func TestDeletingARecordAsItIsRejected(t *testing.T) {
 	var deleted int64
 	q.Discard(nil, []record.Offset{0}, []int{2}, func(count int64, _ error) { deleted = count })
 	n.Settle()
-	if w.settle(queues.Reject, 1, 2); deleted != 1 {
+	w.settle(queues.Reject, 1, 2)
+	if deleted != 1 {
 		t.Fatalf("%d records were deleted", deleted)
 	}
 	want(t, "the later dead letter", history(t, n, dead), "m1 q/rejected/1/q")

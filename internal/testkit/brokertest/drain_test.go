@@ -46,7 +46,8 @@ func TestDrain(t *testing.T) {
 		for range 400 {
 			n.Step()
 		}
-		if q = n.Queue("", "dead"); q == nil {
+		q = n.Queue("", "dead")
+		if q == nil {
 			t.Fatal("the queue is gone")
 		}
 		if q.Stats().Letters < records/2 {

@@ -20,7 +20,8 @@ func startFIFO(t *testing.T, change func(*queues.QueueSettings)) (*queues.Queue,
 	t.Helper()
 	n := Start(t, Options{})
 	s := queues.DefaultQueueSettings()
-	if s.Grouped = true; change != nil {
+	s.Grouped = true
+	if change != nil {
 		change(&s)
 	}
 	q, _, err := n.Declare(broker.QueueSpec{Name: "q", Durable: true, Settings: s})
@@ -195,7 +196,8 @@ func TestFIFOAgainstModel(t *testing.T) {
 			q = l.n.Queue("", "q")
 		case len(inFlight) > 0:
 			v := inFlight[rng.IntN(len(inFlight))]
-			if delete(m.leased, v); op < 75 {
+			delete(m.leased, v)
+			if op < 75 {
 				want(t, "returned", l.extend(q, 0, v), "")
 				continue
 			}

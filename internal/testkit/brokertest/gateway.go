@@ -115,7 +115,8 @@ func (n *Node) changeMembers(cmd member.Command) (r member.Result) {
 	n.tb.Helper()
 	answered := false
 	n.Metadata.ChangeMembers(cmd, func(got member.Result, err error) {
-		if r, answered = got, true; err != nil {
+		r, answered = got, true
+		if err != nil {
 			n.tb.Errorf("%T: %v", cmd, err)
 		}
 	})
@@ -151,14 +152,20 @@ func (n *Node) advanceUntil(failure string, holds func() bool) {
 // of definitions is answered only after a tick of the metadata group.
 func (n *Node) awaitAnswer() {
 	n.tb.Helper()
-	if n.Settle(); len(n.network.nodes) > 1 {
+	n.Settle()
+	if len(n.network.nodes) > 1 {
 		n.Advance(10 * time.Millisecond)
 	}
 }
 
 func foundCommand(founder record.NodeID) *member.Found {
 	key := []byte("founder")
-	return &member.Found{Node: founder, Key: key, Authority: member.Authority{Certificate: key, Key: key}, Info: member.Info{Peers: "founder", Level: member.HighestLevel}}
+	return &member.Found{
+		Node:      founder,
+		Key:       key,
+		Authority: member.Authority{Certificate: key, Key: key},
+		Info:      member.Info{Peers: "founder", Level: member.HighestLevel},
+	}
 }
 
 func joinCommand(gateway string) *member.Join {
@@ -176,5 +183,9 @@ func gatewayPlacement(founder *broker.Broker) (*member.Place, replica.Place) {
 			learners, place.Learners = append(learners, o.ID), append(place.Learners, replica.MemberOf(o.ID, 0))
 		}
 	}
-	return &member.Place{After: s.Placement(record.MetadataShard).Revision, Voters: []record.NodeID{founder.NodeID()}, Learners: learners}, place
+	return &member.Place{
+		After:    s.Placement(record.MetadataShard).Revision,
+		Voters:   []record.NodeID{founder.NodeID()},
+		Learners: learners,
+	}, place
 }

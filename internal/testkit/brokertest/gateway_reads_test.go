@@ -82,7 +82,10 @@ func TestGatewayReadsWhatAReplicaReads(t *testing.T) {
 		n.Advance(time.Second)
 	}
 	deleted := n.MustAppend(p.local, At(2000, "deleted", string(make([]byte, 100_000))))
-	n.redisCommand(p.local, &redisstream.Delete{In: redisstream.In{Partition: p.local.ID()}, Entries: []redisstream.Run{{Offset: deleted, N: 1}}})
+	n.redisCommand(p.local, &redisstream.Delete{
+		In:      redisstream.In{Partition: p.local.ID()},
+		Entries: []redisstream.Run{{Offset: deleted, N: 1}},
+	})
 	n.must(n.transactor("open").write(p.local, 0, "open"))
 	p.local.DeleteRecords(nil, 1, func(record.Offset, error) {})
 	n.Settle()
@@ -93,7 +96,8 @@ func TestGatewayReadsWhatAReplicaReads(t *testing.T) {
 	if _, err := same(t, "trimmed entries", p, entriesFrom(0)); !errors.Is(err, broker.ErrOffsetOutOfRange) {
 		t.Errorf("a read below the log start offset: %v", err)
 	}
-	if b, _ := same(t, "bounds", p, func(l *shard.Log) (shard.Bounds, error) { return l.Bounds(), nil }); b.Start != 1 || b.Stable != b.High-1 {
+	b, _ := same(t, "bounds", p, func(l *shard.Log) (shard.Bounds, error) { return l.Bounds(), nil })
+	if b.Start != 1 || b.Stable != b.High-1 {
 		t.Errorf("bounds %+v", b)
 	}
 	same(t, "a search by time", p, func(l *shard.Log) (shard.TimeOffset, error) { return l.OffsetForTime(1500, l.LastStable()) })
@@ -149,7 +153,8 @@ func TestGatewayWaitsForRecords(t *testing.T) {
 		w.Wait([]shard.Interest{{Partition: p.remote, Seen: log.LastStable(), Stable: true}}, 1, time.Hour)
 		g.Advance(time.Minute) // many times the leader's limit for one wait
 		change()
-		if g.Settle(); woken != want {
+		g.Settle()
+		if woken != want {
 			t.Fatalf("after %s the waiter has woken %d times, want %d", what, woken, want)
 		}
 	}
@@ -171,7 +176,8 @@ func TestGatewayNeverTakesSilenceForEmpty(t *testing.T) {
 	views := func(p *shard.Partition, f shard.Freshness) (high record.Offset, err error) {
 		err = errNoAnswer
 		g.Views([]*shard.Partition{p}, f, func(all []shard.View, failure error) {
-			if err = failure; err == nil {
+			err = failure
+			if err == nil {
 				high = all[0].High
 			}
 		})
@@ -210,7 +216,10 @@ func TestGatewaySurveysGroups(t *testing.T) {
 	n, g := withGateway(t)
 	p := createAtBoth(n, g, "t")
 	n.MustAppend(p.local, Batch("a", "b"))
-	n.redisCommand(p.local, &redisstream.Create{In: redisstream.In{Partition: p.local.ID(), Group: "\xff"}, At: redisstream.Position{Read: -1}})
+	n.redisCommand(p.local, &redisstream.Create{
+		In: redisstream.In{Partition: p.local.ID(), Group: "\xff"},
+		At: redisstream.Position{Read: -1},
+	})
 	n.RedisGroups.Group(p.local, []byte("\xff")).Deliver(nil, &redisgroups.Delivery{
 		Consumer: "c", Most: 1, Each: func(record.EntryID, *record.Record) bool { return true }, Done: func(redisstream.Taken, error) {},
 	})
@@ -230,10 +239,13 @@ func TestGatewaySurveysGroups(t *testing.T) {
 		what := redisgroups.Selection{AllGroups: true, Consumers: true, Idle: true, MaxEntries: 9, MaxTotal: 9}
 		at.RedisGroups.Inspect(p, what, func(info *redisgroups.StreamInfo, err error) {
 			x := info.Groups[0]
-			found = append(found, fmt.Sprint(info.Ends, info.State, x.Name, x.Position, x.Last, x.IdleSince, x.Entries[0].Owner, x.Consumers[0].Seen, err))
+			found = append(found, fmt.Sprint(info.Ends, info.State, x.Name, x.Position,
+				x.Last, x.IdleSince, x.Entries[0].Owner, x.Consumers[0].Seen, err))
 		})
 		at.Settle()
-		at.RedisGroups.Partitions(at.Shards(), func(all []*shard.Partition, err error) { found = append(found, fmt.Sprint(slices.Index(all, p), err)) })
+		at.RedisGroups.Partitions(at.Shards(), func(all []*shard.Partition, err error) {
+			found = append(found, fmt.Sprint(slices.Index(all, p), err))
+		})
 		at.Settle()
 		return found
 	}
@@ -255,7 +267,8 @@ func TestGatewayScansAndDeletesItems(t *testing.T) {
 		t.Errorf("the gateway lists %d items and counts %d, want 300 in order", len(positions), countItems(g, "tenant"))
 	}
 	g.DeleteTenant(nil, "tenant", func(err error) { wantErr(t, "deleting the tenant", err, nil) })
-	if g.Advance(5 * time.Second); countItems(n, "tenant") != 0 {
+	g.Advance(5 * time.Second)
+	if countItems(n, "tenant") != 0 {
 		t.Errorf("%d items of the deleted tenant are left", countItems(n, "tenant"))
 	}
 }

@@ -28,7 +28,8 @@ func appendAnywhere(t *testing.T, n *Node, p *shard.Partition, batch []byte) *sh
 	answered := false
 	a := &shard.Append{Batch: batch, Done: func(*shard.Append) { answered = true }}
 	p.AppendAnywhere(a)
-	if n.Settle(); !answered {
+	n.Settle()
+	if !answered {
 		t.Fatal("an append was not answered")
 	}
 	return a
@@ -76,7 +77,8 @@ func TestGatewayGetsResults(t *testing.T) {
 	}
 	start := record.Offset(-1)
 	p.DeleteRecords(nil, 1, func(o record.Offset, _ error) { start = o })
-	if g.Settle(); start != 1 {
+	g.Settle()
+	if start != 1 {
 		t.Errorf("the log starts at %d", start)
 	}
 	wantValues(t, n, n.Metadata.Topic("t").Partitions[0], 2, "c")
@@ -104,7 +106,8 @@ func TestGatewayServesQueues(t *testing.T) {
 	n, g := withGateway(t)
 	dead := g.CreateQueue("dead")
 	q := g.CreateQueue("q", deadTo("dead"), func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 3, queues.RejectPublish })
-	if first, again := publishWithKey(t, g, q, 1, "a"), publishWithKey(t, g, q, 1, "a"); first.Repeat || !again.Repeat || again.Time != first.Time {
+	first, again := publishWithKey(t, g, q, 1, "a"), publishWithKey(t, g, q, 1, "a")
+	if first.Repeat || !again.Repeat || again.Time != first.Time {
 		t.Errorf("a repeated publish: %+v, then %+v", first, again)
 	}
 	mustPublish(t, g, q, "b", "c")
@@ -127,7 +130,8 @@ func TestGatewayServesQueues(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if g.Advance(time.Second); !q.Deleted() || !errors.Is(w.ended, broker.ErrUnknownQueue) {
+	g.Advance(time.Second)
+	if !q.Deleted() || !errors.Is(w.ended, broker.ErrUnknownQueue) {
 		t.Errorf("after the deletion: deleted %v, the consumer ends with %v", q.Deleted(), w.ended)
 	}
 	wantErr(t, "publishing", publish(t, g, queues.BatchInfo{}, Batch("late"), q), broker.ErrUnknownQueue)
@@ -144,7 +148,8 @@ func TestGatewayLearnsOfLeaseSets(t *testing.T) {
 
 	n.MustAppend(n.Create("new", 1).Partitions[0], Batch("c"))
 	q := g.Queue("", "new")
-	if want(t, "deliveries", work(t, g, q, nil).take(), "c"); q.Settings() == nil {
+	want(t, "deliveries", work(t, g, q, nil).take(), "c")
+	if q.Settings() == nil {
 		t.Error("the gateway has no settings for a topic that it consumes")
 	}
 }

@@ -430,7 +430,8 @@ func TestListDescribeDelete(t *testing.T) {
 	deleteOffsets := func(id string) (err error) {
 		n.Groups.DeleteOffsets(&group.DeleteOffsets{Group: id, Topics: []group.DeleteTopic{{Topic: topic.ID, Name: "t", Partitions: []int32{0}}}},
 			func(each []error, e error) {
-				if err = e; e == nil {
+				err = e
+				if e == nil {
 					err = each[0]
 				}
 			})

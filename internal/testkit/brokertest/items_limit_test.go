@@ -38,7 +38,8 @@ func TestItemsAreLimited(t *testing.T) {
 			}
 		})
 	}
-	if n.Settle(); accepted != 5 {
+	n.Settle()
+	if accepted != 5 {
 		t.Fatalf("%d items are accepted, and there is room for 5", accepted)
 	}
 	used, _ := n.Items.ItemMemory()

@@ -16,12 +16,14 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 	created := 0
 	for _, name := range names {
 		n.CreateStream(nil, "", name, func(_ *shard.Topic, _ bool, err error) {
-			if created++; err != nil {
+			created++
+			if err != nil {
 				t.Errorf("creating %s: %v", name, err)
 			}
 		})
 	}
-	if n.Settle(); created != len(names) {
+	n.Settle()
+	if created != len(names) {
 		t.Fatalf("%d of %d creations were answered", created, len(names))
 	}
 }
@@ -49,7 +51,8 @@ func TestCollidingKafkaNames(t *testing.T) {
 	n.Create("a.b-300273da", 1)
 	createStreams(t, n, "chat:用户", "ann+b@x.org", "a+b", "a.b")
 	n.MustDeclare("c.d")
-	n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "e.f", Partitions: 1, Replication: -1, AnyKafkaName: true}}, false, func([]metadata.TopicResult) {})
+	n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "e.f", Partitions: 1, Replication: -1, AnyKafkaName: true}},
+		false, func([]metadata.TopicResult) {})
 	n.Settle()
 	want := map[string]string{
 		"chat:订单": "chat...", "chat:用户": "chat...-a8bea809",

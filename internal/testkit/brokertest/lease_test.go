@@ -51,7 +51,8 @@ func (l *leaseTracker) receive(q *queues.Queue, most int, ms int64, change func(
 	l.t.Helper()
 	out := "waits"
 	s := &queues.ReceiveSpec{Max: most, For: ms, Done: func(ds []queues.Delivery, err error) {
-		if out = l.describe(ds); err != nil {
+		out = l.describe(ds)
+		if err != nil {
 			out = err.Error()
 		}
 	}}
@@ -283,7 +284,8 @@ func TestReceiveIsCancelled(t *testing.T) {
 	answers := 0
 	begin := func() (cancel func()) {
 		return q.Receive(&queues.ReceiveSpec{Max: 5, For: 60_000, Wait: 20 * time.Second, Done: func(ds []queues.Delivery, err error) {
-			if answers++; len(ds) > 0 || err != nil {
+			answers++
+			if len(ds) > 0 || err != nil {
 				t.Errorf("a cancelled receive gets %v, %v", l.describe(ds), err)
 			}
 		}})

@@ -42,7 +42,8 @@ func TestLevelOfASingleNode(t *testing.T) {
 	if !n.isAt(member.HighestLevel) {
 		t.Errorf("level %d and format %d after a crash", n.FeatureLevel(), n.Store.Format())
 	}
-	if n = n.Restart(); !n.isAt(member.HighestLevel) || n.Metadata.Members().Founded() {
+	n = n.Restart()
+	if !n.isAt(member.HighestLevel) || n.Metadata.Members().Founded() {
 		t.Errorf("level %d after a restart; in a cluster: %t", n.FeatureLevel(), n.Metadata.Members().Founded())
 	}
 }
@@ -54,7 +55,8 @@ func TestARestartedMemberKeepsItsLevel(t *testing.T) {
 	found := foundCommand(n.NodeID())
 	found.Info.Level = member.OldestLevel
 	n.changeMembers(found)
-	if n = n.Crash(false); n.Metadata.Members().Founded() {
+	n = n.Crash(false)
+	if n.Metadata.Members().Founded() {
 		t.Fatal("the checkpoint has the cluster already")
 	}
 	var answers []error

@@ -17,9 +17,14 @@ func TestLongPollKeepsItsDeadlineAtANewLeader(t *testing.T) {
 	c.place(id, []record.NodeID{1, 2, 3})
 	polls := map[record.NodeID]*receipt{1: {}, 2: {}, 4: {}}
 	for at, r := range polls {
-		c.nodes[at].Queue("", "q").Receive(&queues.ReceiveSpec{Max: 1, For: 1000, Wait: 20 * time.Second, Done: func(got []queues.Delivery, err error) {
-			*r = receipt{true, got, err}
-		}})
+		c.nodes[at].Queue("", "q").Receive(&queues.ReceiveSpec{
+			Max:  1,
+			For:  1000,
+			Wait: 20 * time.Second,
+			Done: func(got []queues.Delivery, err error) {
+				*r = receipt{true, got, err}
+			},
+		})
 	}
 	n.Advance(15 * time.Second)
 	c.lead(id, 2)

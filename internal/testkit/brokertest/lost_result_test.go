@@ -33,13 +33,15 @@ func TestResultLostWithTheLeadersConnectionIsSentAgain(t *testing.T) {
 	}
 	write()
 	leader.Connect(brokenPort{port{leader}}, 1)
-	if write(); len(answers) != 1 {
+	write()
+	if len(answers) != 1 {
 		t.Fatalf("the answers are %v, although only the first result can have arrived", answers)
 	}
 	leader.Connect(port{leader}, 1)
 	leader.Linked(gateway.NodeID(), 0)
 	leader.Linked(gateway.NodeID(), 2)
-	if write(); len(answers) != 3 || answers[1] != nil || answers[2] != nil {
+	write()
+	if len(answers) != 3 || answers[1] != nil || answers[2] != nil {
 		t.Errorf("the answers are %v, want three successes", answers)
 	}
 	if got := leader.Values(leader.Metadata.Topic("log").Partitions[0], 0); len(got) != 3 {

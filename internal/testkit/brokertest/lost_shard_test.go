@@ -31,7 +31,8 @@ func TestChangesDoNotWaitForALostShard(t *testing.T) {
 		})
 	}
 	err := create("early")
-	if wantText(t, "the early creation", err, "takes effect when its shard returns", "shard 2 is unavailable"); !errors.Is(err, broker.ErrUnknownFate) {
+	wantText(t, "the early creation", err, "takes effect when its shard returns", "shard 2 is unavailable")
+	if !errors.Is(err, broker.ErrUnknownFate) {
 		t.Errorf("the early creation has a known outcome: %v", err)
 	}
 	if err := create("late"); err != nil {
@@ -44,7 +45,10 @@ func TestChangesDoNotWaitForALostShard(t *testing.T) {
 	}
 	for what, ask := range map[string]func(func([]metadata.TopicResult)){
 		"altering": func(done func([]metadata.TopicResult)) {
-			n.Metadata.AlterTopics(shard.NoClient, []metadata.AlterTopic{{Name: "old", Changes: []metadata.ConfigChange{{Name: "retention.ms", Value: "1"}}}}, false, done)
+			n.Metadata.AlterTopics(shard.NoClient, []metadata.AlterTopic{{
+				Name:    "old",
+				Changes: []metadata.ConfigChange{{Name: "retention.ms", Value: "1"}},
+			}}, false, done)
 		},
 		"growing": func(done func([]metadata.TopicResult)) {
 			n.Metadata.CreatePartitions(shard.NoClient, []metadata.GrowTopic{{Name: "late", Partitions: 8}}, false, done)

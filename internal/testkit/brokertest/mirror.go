@@ -57,7 +57,12 @@ func (n *Node) NextCopy(p *shard.Partition, batches ...[]byte) *mirrors.Append {
 	n.tb.Helper()
 	end := n.Position(p).End
 	a := &mirrors.Append{
-		Task: mirrorTask, Epoch: n.Jobs.Published(p.Shard(), mirrorTask).Epoch, Partition: p, Expected: end, End: end, Batches: slices.Concat(batches...),
+		Task:      mirrorTask,
+		Epoch:     n.Jobs.Published(p.Shard(), mirrorTask).Epoch,
+		Partition: p,
+		Expected:  end,
+		End:       end,
+		Batches:   slices.Concat(batches...),
 	}
 	if len(batches) > 0 {
 		h, _ := record.ParseHeader(batches[len(batches)-1]) // AppendAt reports a bad batch

@@ -32,7 +32,8 @@ func sourceStates(f *testing.F) (states [][]byte) {
 	}
 	r := codec.NewReader(states[1])
 	log, _, set := r.Bytes(r.Len()), r.Byte(), r.Bytes(r.Len())
-	return append(states, codec.AppendBytes(append(codec.AppendBytes(nil, log), byte(shard.KindShare)), append(codec.AppendBytes(nil, "g"), set...)))
+	return append(states,
+		codec.AppendBytes(append(codec.AppendBytes(nil, log), byte(shard.KindShare)), append(codec.AppendBytes(nil, "g"), set...)))
 }
 
 // Whatever state a source sends, the shard goes on, and can load its checkpoint.

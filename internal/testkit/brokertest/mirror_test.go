@@ -67,7 +67,9 @@ func TestAMirrorKeepsOffsetsAndGaps(t *testing.T) {
 		if got := n.Values(p, 103); !slices.Equal(got, []string{"d"}) {
 			t.Errorf("a reader that starts in the gap gets %v", got)
 		}
-		if at := n.Position(p); at.LogStart != 101 || at.Copied != (topic.Copied{Started: true, End: a.End, Stable: a.End, SourceEpoch: 77, LastTimestamp: record.NoTimestamp}) {
+		at := n.Position(p)
+		if at.LogStart != 101 ||
+			at.Copied != (topic.Copied{Started: true, End: a.End, Stable: a.End, SourceEpoch: 77, LastTimestamp: record.NoTimestamp}) {
 			t.Errorf("the position is %+v", at)
 		}
 		if e := p.Replica().EpochAt(102); e < 0 || e > p.Epoch() {
@@ -151,7 +153,10 @@ func TestAMirrorRefusesOtherWriters(t *testing.T) {
 	}
 	refused(broker.ErrMirrored)
 	if err := n.Ask(func(done func(error)) {
-		n.Metadata.ChangeMirror(&topic.ChangeMirror{UUID: p.Topic().UUID, Job: 1, Phase: topic.Promoting}, func(_ *shard.Topic, err error) { done(err) })
+		n.Metadata.ChangeMirror(
+			&topic.ChangeMirror{UUID: p.Topic().UUID, Job: 1, Phase: topic.Promoting},
+			func(_ *shard.Topic, err error) { done(err) },
+		)
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +243,10 @@ func TestCopiedOffsetsNeverOverwriteAGroupInUse(t *testing.T) {
 	n := Start(t, Options{})
 	topic := n.mirror().Topic()
 	copyTo := func(id string, o record.Offset) error {
-		c := &group.Copy{Group: id, Topics: []group.CommitTopic{{Topic: topic.ID, Name: "t", Partitions: []group.CommitPartition{{Offset: o, Epoch: 77}}}}}
+		c := &group.Copy{
+			Group:  id,
+			Topics: []group.CommitTopic{{Topic: topic.ID, Name: "t", Partitions: []group.CommitPartition{{Offset: o, Epoch: 77}}}},
+		}
 		return n.Ask(func(done func(error)) { n.Groups.CopyOffsets(c, done) })
 	}
 	if err := errors.Join(copyTo("idle", 1), copyTo("joined", 1), copyTo("assigned", 1), n.commit("assigned", "", -1, topic, 5)); err != nil {
@@ -251,7 +259,8 @@ func TestCopiedOffsetsNeverOverwriteAGroupInUse(t *testing.T) {
 	n, _ = n.reopened(false)
 	for id, want := range map[string]record.Offset{"idle": 2, "joined": 1, "assigned": 5} {
 		err := copyTo(id, 2)
-		if o := n.offset(id, topic.ID); o.Offset != want || errors.Is(err, group.ErrMoved) != (id != "idle") || id != "assigned" && o.Epoch != -1 {
+		o := n.offset(id, topic.ID)
+		if o.Offset != want || errors.Is(err, group.ErrMoved) != (id != "idle") || id != "assigned" && o.Epoch != -1 {
 			t.Errorf("group %s has %+v after: %v", id, o, err)
 		}
 	}
@@ -265,7 +274,10 @@ func TestFilledOffsetsReplaceNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, want := range map[string]record.Offset{"joined": 2, "assigned": 5} {
-		c := &group.Fill{Group: id, Topics: []group.CommitTopic{{Topic: topic.ID, Name: "t", Partitions: []group.CommitPartition{{Offset: 2, Epoch: 77}}}}}
+		c := &group.Fill{
+			Group:  id,
+			Topics: []group.CommitTopic{{Topic: topic.ID, Name: "t", Partitions: []group.CommitPartition{{Offset: 2, Epoch: 77}}}},
+		}
 		err := n.Ask(func(done func(error)) { n.Groups.FillOffsets(c, done) })
 		n, _ = n.reopened(true)
 		if o := n.offset(id, topic.ID); err != nil || o.Offset != want || o.Epoch == 77 {

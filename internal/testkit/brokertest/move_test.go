@@ -43,7 +43,8 @@ func (w *writer) step() {
 	w.waiting = true
 	value := fmt.Sprintf("%p-%d", w, len(w.acked))
 	w.part.AppendAnywhere(&shard.Append{Batch: Batch(value), Done: func(a *shard.Append) {
-		if w.waiting = false; a.Err != nil {
+		w.waiting = false
+		if a.Err != nil {
 			w.t.Errorf("an append during a move: %v", a.Err)
 		}
 		w.acked[a.Base], w.last = value, a.Base
@@ -83,7 +84,8 @@ func TestWritesOutliveMoves(t *testing.T) {
 	for _, n := range c.placement(id).Voters {
 		values, total := c.nodes[n].Values(writers[n-1].part, 0), 0
 		for i, w := range writers {
-			if total += len(w.acked); len(w.acked) < 10 || w.waiting {
+			total += len(w.acked)
+			if len(w.acked) < 10 || w.waiting {
 				t.Errorf("node %d has written %d records; waiting: %v", i+1, len(w.acked), w.waiting)
 			}
 			for o, value := range w.acked {
@@ -115,7 +117,8 @@ func TestDroppedPartitionIsNeitherEmptyNorDeleted(t *testing.T) {
 		t.Errorf("a produce request: %v", err)
 	}
 	leader, epoch := p.Leadership()
-	if want := c.leader(p.Shard()); p.Deleted() || p.Settings() == nil || leader != want.NodeID() || epoch != want.Metadata.Topic("t").Partitions[0].Epoch() {
+	want := c.leader(p.Shard())
+	if p.Deleted() || p.Settings() == nil || leader != want.NodeID() || epoch != want.Metadata.Topic("t").Partitions[0].Epoch() {
 		t.Errorf("deleted: %v, settings %v, leader %d, epoch %d", p.Deleted(), p.Settings(), leader, epoch)
 	}
 	var got []string
@@ -125,7 +128,8 @@ func TestDroppedPartitionIsNeitherEmptyNorDeleted(t *testing.T) {
 	}); err != nil || !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("a view from before the move has %q: %v", got, err)
 	}
-	if slices.Contains(n.Store.Partitions(), p.ID()) || slices.ContainsFunc(n.Replicas(), func(r broker.ReplicaInfo) bool { return r.Shard == p.Shard() }) {
+	if slices.Contains(n.Store.Partitions(), p.ID()) ||
+		slices.ContainsFunc(n.Replicas(), func(r broker.ReplicaInfo) bool { return r.Shard == p.Shard() }) {
 		t.Errorf("the store has the partitions %v and the replicas %v", n.Store.Partitions(), n.Replicas())
 	}
 	if got := c.nodes[4].Replicas(); len(got) != 1 || got[0].Bytes != old.Size() {
@@ -134,7 +138,8 @@ func TestDroppedPartitionIsNeitherEmptyNorDeleted(t *testing.T) {
 	if err := n.Delete("t"); err != nil {
 		t.Fatal(err)
 	}
-	if n.Advance(time.Second); !p.Deleted() {
+	n.Advance(time.Second)
+	if !p.Deleted() {
 		t.Error("the handle outlives its topic")
 	}
 }
@@ -201,13 +206,15 @@ func TestWaitersGroupsAndItemsOutliveMoves(t *testing.T) {
 			t.Errorf("%s: the move has not woken the consumer", value)
 		}
 		want(t, "entries after the move", poll(), "")
-		if n.Advance(time.Second); woken.Load() {
+		n.Advance(time.Second)
+		if woken.Load() {
 			t.Errorf("%s: the consumer is woken for nothing", value)
 		}
 		if a := appendAnywhere(t, n, p, Batch(value)); a.Err != nil {
 			t.Fatal(a.Err)
 		}
-		if n.Advance(time.Second); !woken.Load() {
+		n.Advance(time.Second)
+		if !woken.Load() {
 			t.Errorf("%s does not wake the waiting consumer", value)
 		}
 		want(t, "entries", poll(), value)
@@ -432,7 +439,8 @@ func TestTimedLeasesAreAcceptedDuringAHandOver(t *testing.T) {
 		c.until("nothing is received", func() bool { return len(leases) == len(c.nodes) })
 		open := 1 + 2*len(leases)
 		done := func(what string, err error) {
-			if open--; err != nil {
+			open--
+			if err != nil {
 				t.Errorf("%s, %d steps after node %d began to hand over: %v", what, delay, from.NodeID(), err)
 			}
 		}

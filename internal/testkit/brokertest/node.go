@@ -108,7 +108,8 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 	if n.Store, err = store.Open(so); err != nil {
 		return nil, err
 	}
-	if n.network = new(network); o.founder != nil {
+	n.network = new(network)
+	if o.founder != nil {
 		n.network = o.founder.network
 	}
 	n.network.nodes = append(n.network.nodes, n)
@@ -117,7 +118,15 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 		Fatal: func(err error) { n.Failed = err },
 	})
 	n.haltAtEnd()
-	bo := broker.Options{Store: n.Store, Host: n.Host, Clock: o.Clock, Rand: n.random(), Logger: o.Logger, Shards: 4, Background: func(f func()) { f() }}
+	bo := broker.Options{
+		Store:      n.Store,
+		Host:       n.Host,
+		Clock:      o.Clock,
+		Rand:       n.random(),
+		Logger:     o.Logger,
+		Shards:     4,
+		Background: func(f func()) { f() },
+	}
 	bo.Tiers.Background = bo.Background
 	bo.Cold = store.ColdOptions{FS: o.FS, Dir: "cold", CacheBytes: 64 << 20, Background: bo.Background}
 	if o.Broker != nil {
@@ -125,7 +134,8 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 	}
 	if o.founder != nil {
 		bo.Node, bo.Gateway, bo.Sparse, bo.Joins = o.id, !o.sparse, o.sparse, o.founder.Shards()
-		if err := n.Store.Bootstrap(store.Meta{Cluster: o.founder.ClusterID(), Node: o.id}, nil); err != nil && !errors.Is(err, store.ErrBootstrapped) {
+		err := n.Store.Bootstrap(store.Meta{Cluster: o.founder.ClusterID(), Node: o.id}, nil)
+		if err != nil && !errors.Is(err, store.ErrBootstrapped) {
 			return nil, err
 		}
 	}

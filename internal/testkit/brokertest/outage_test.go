@@ -59,7 +59,8 @@ func TestPollsFailDuringAnOutage(t *testing.T) {
 	long, _ := n.receive(q, 5*time.Second)
 	canceled, cancel := n.receive(q, time.Hour)
 	cancel()
-	if n.Advance(4 * time.Second); long.answered || !canceled.answered {
+	n.Advance(4 * time.Second)
+	if long.answered || !canceled.answered {
 		t.Fatalf("before the end of the wait: %+v, and the canceled one %+v", long, canceled)
 	}
 	n.Advance(time.Second)
@@ -70,7 +71,8 @@ func TestPollsFailDuringAnOutage(t *testing.T) {
 
 	patient, _ := n.receive(q, time.Minute)
 	n.bucket.Fail(nil)
-	if n.Advance(5 * time.Second); len(patient.got) != 1 || patient.got[0].Record.Offset != 0 || len(n.FailedReads()) > 0 {
+	n.Advance(5 * time.Second)
+	if len(patient.got) != 1 || patient.got[0].Record.Offset != 0 || len(n.FailedReads()) > 0 {
 		t.Fatalf("after the outage: %+v, failed reads %v", patient, n.FailedReads())
 	}
 	if w := work(t, n.Node, q, nil); !slices.Equal(w.got, coldMessages()[1:]) {
@@ -104,7 +106,8 @@ func TestMissingObjectNamesItsQueue(t *testing.T) {
 
 	p.DeleteRecords(shard.NoClient, lost.Last+1, func(record.Offset, error) {})
 	n.Settle()
-	if r, _ = n.receive(q, 0); len(r.got) != 1 || r.got[0].Record.Offset != lost.Last+1 {
+	r, _ = n.receive(q, 0)
+	if len(r.got) != 1 || r.got[0].Record.Offset != lost.Last+1 {
 		t.Errorf("after the trim: %+v", r)
 	}
 	if len(n.FailedReads()) > 0 || n.HasTieredObject(p.ID(), lost.First, lost.Name) {
@@ -126,7 +129,8 @@ func TestFrozenBucket(t *testing.T) {
 	ended := make(chan error)
 	go func() { ended <- store.AwaitLoad(cold) }()
 	<-asked
-	if n.Advance(3 * time.Second); n.Tiers.Status().Err != nil {
+	n.Advance(3 * time.Second)
+	if n.Tiers.Status().Err != nil {
 		t.Errorf("a slow call counts as a failure: %v", n.Tiers.Status().Err)
 	}
 	n.Advance(4 * time.Second)

@@ -125,7 +125,10 @@ func TestWaiterSeesAppends(t *testing.T) {
 	woken := 0
 	w := n.NewWaiter(func() { woken++ })
 	interest := func() []shard.Interest {
-		return []shard.Interest{{Partition: a, Seen: a.Replica().HighWatermark()}, {Partition: b, Seen: b.Replica().HighWatermark(), Stable: true}}
+		return []shard.Interest{
+			{Partition: a, Seen: a.Replica().HighWatermark()},
+			{Partition: b, Seen: b.Replica().HighWatermark(), Stable: true},
+		}
 	}
 	w.Wait(interest(), 1, time.Second)
 	n.MustAppend(b, Batch("x"))
@@ -239,7 +242,15 @@ func TestSettingsHoldLive(t *testing.T) {
 	for _, c := range []struct {
 		codec record.Codec
 		level string
-	}{{record.Gzip, "1"}, {record.Gzip, "9"}, {record.LZ4, "9"}, {record.LZ4, "17"}, {record.Zstd, "1"}, {record.Zstd, "22"}, {record.Snappy, ""}} {
+	}{
+		{record.Gzip, "1"},
+		{record.Gzip, "9"},
+		{record.LZ4, "9"},
+		{record.LZ4, "17"},
+		{record.Zstd, "1"},
+		{record.Zstd, "22"},
+		{record.Snappy, ""},
+	} {
 		set("compression.type", c.codec.String())
 		if c.level != "" {
 			set("compression."+c.codec.String()+".level", c.level)
@@ -264,7 +275,12 @@ func TestSettingsHoldLive(t *testing.T) {
 	}
 	now := n.Clock.Now().UnixMilli()
 	set("message.timestamp.before.max.ms", "1000", "message.timestamp.after.max.ms", "2000")
-	for at, want := range map[int64]error{now - 1001: broker.ErrInvalidTimestamp, now - 500: nil, now + 2001: broker.ErrInvalidTimestamp, now + 1500: nil} {
+	for at, want := range map[int64]error{
+		now - 1001: broker.ErrInvalidTimestamp,
+		now - 500:  nil,
+		now + 2001: broker.ErrInvalidTimestamp,
+		now + 1500: nil,
+	} {
 		if _, err := n.Append(p, At(at, "x")); !errors.Is(err, want) {
 			t.Errorf("a timestamp %d ms from now: %v", at-now, err)
 		}

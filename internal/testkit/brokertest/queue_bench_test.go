@@ -94,7 +94,12 @@ func batchOf(n int) []byte {
 func (c *curve) fill(n, keep int) {
 	batch := batchOf(1000)
 	for range n / 1000 {
-		c.n.Queues.Publish(&queues.Publish{Batch: batch, Targets: c.queues[:1], Info: queues.BatchInfo{Bytes: 12_000}, Done: func(*queues.Publish) {}})
+		c.n.Queues.Publish(&queues.Publish{
+			Batch:   batch,
+			Targets: c.queues[:1],
+			Info:    queues.BatchInfo{Bytes: 12_000},
+			Done:    func(*queues.Publish) {},
+		})
 		c.n.Settle()
 	}
 	if keep == 0 {
@@ -105,7 +110,8 @@ func (c *curve) fill(n, keep int) {
 	seen, taker := 0, (*queues.Consumer)(nil)
 	c.queues[0].Consume(&queues.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []queues.Delivery) {
 		for i := range ds {
-			if seen++; seen%keep != 0 {
+			seen++
+			if seen%keep != 0 {
 				ids = append(ids, ds[i].Lease)
 			}
 		}
@@ -147,7 +153,12 @@ func (c *curve) measure(what string) {
 		start := cpuTime()
 		for i := range burst {
 			q := c.queues[i*7919%len(c.queues)]
-			c.n.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{q}, Info: queues.BatchInfo{Bytes: 12}, Done: func(*queues.Publish) {}})
+			c.n.Queues.Publish(&queues.Publish{
+				Batch:   batch,
+				Targets: []*queues.Queue{q},
+				Info:    queues.BatchInfo{Bytes: 12},
+				Done:    func(*queues.Publish) {},
+			})
 		}
 		c.n.Settle()
 		publishing += cpuTime() - start
@@ -164,7 +175,8 @@ func (c *curve) measure(what string) {
 				}
 				got += len(ds)
 			}}, func(k *queues.Consumer, err error) {
-				if consumers[q] = k; err != nil {
+				consumers[q] = k
+				if err != nil {
 					c.t.Fatal(err)
 				}
 			})

@@ -55,7 +55,8 @@ func newDiskCurve(t *testing.T, keep int) *diskCurve {
 	var ids []queues.LeaseID
 	c.q.Consume(&queues.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []queues.Delivery) {
 		for i := range ds {
-			if seen++; seen%keep != 1 {
+			seen++
+			if seen%keep != 1 {
 				ids = append(ids, ds[i].Lease)
 			}
 		}
@@ -79,7 +80,12 @@ func (c *diskCurve) through(n int) {
 	}
 	for i := range n / 1000 {
 		for range 10 {
-			c.n.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{c.q}, Info: queues.BatchInfo{Bytes: 10_000}, Done: func(*queues.Publish) {}})
+			c.n.Queues.Publish(&queues.Publish{
+				Batch:   batch,
+				Targets: []*queues.Queue{c.q},
+				Info:    queues.BatchInfo{Bytes: 10_000},
+				Done:    func(*queues.Publish) {},
+			})
 		}
 		c.n.Settle()
 		if i%100 == 99 {

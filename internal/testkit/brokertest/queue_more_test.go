@@ -150,7 +150,8 @@ func TestQueuePurge(t *testing.T) {
 	w.settle(queues.Release, 0, 1)
 	var purged int64
 	q.Purge(nil, func(n int64, err error) {
-		if purged = n; err != nil {
+		purged = n
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -564,7 +565,12 @@ func TestQueuesOfTenantsShareAShard(t *testing.T) {
 	mustPublish(t, n, q, "m")
 	greedy, before := 0, -1
 	consume := func(q *queues.Queue, deliver func([]queues.Delivery)) {
-		q.Consume(&queues.ConsumerSpec{Session: n.Queues.OpenSession(), NoAck: true, Credit: -1, Deliver: deliver}, func(_ *queues.Consumer, err error) {
+		q.Consume(&queues.ConsumerSpec{
+			Session: n.Queues.OpenSession(),
+			NoAck:   true,
+			Credit:  -1,
+			Deliver: deliver,
+		}, func(_ *queues.Consumer, err error) {
 			if err != nil {
 				t.Error(err)
 			}

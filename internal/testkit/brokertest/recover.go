@@ -30,7 +30,13 @@ func RecoverAlone(b *broker.Broker, host *replica.Host, id record.ShardID, await
 // recoverShard logs a recovery at the metadata's leader, and lets the keeper carry it out, as package membership does.
 func recoverShard(leader, keeper *broker.Broker, id record.ShardID, lost []record.NodeID, await func(func(done func(error))) error) error {
 	s := leader.Metadata.Members()
-	cmd := &member.Recover{Shard: id, After: s.Placement(id).Revision, Keeper: keeper.NodeID(), Lost: lost, Term: s.Recovery(id).Term + replica.RecoveredTerms}
+	cmd := &member.Recover{
+		Shard:  id,
+		After:  s.Placement(id).Revision,
+		Keeper: keeper.NodeID(),
+		Lost:   lost,
+		Term:   s.Recovery(id).Term + replica.RecoveredTerms,
+	}
 	for _, step := range []func(done func(error)){
 		changing(leader, cmd),
 		func(done func(error)) { keeper.ReadBarrier(record.MetadataShard, done) },

@@ -24,7 +24,8 @@ type doomed struct {
 func newDoomed(t *testing.T) *doomed {
 	c := &doomed{spread: newSpread(t), outside: 1}
 	parts := c.nodes[1].Create("t", 2).Partitions
-	if c.id = parts[c.inside].Shard(); parts[c.outside].Shard() == c.id {
+	c.id = parts[c.inside].Shard()
+	if parts[c.outside].Shard() == c.id {
 		t.Fatal("both partitions are in one shard")
 	}
 	c.place(c.id, []record.NodeID{1}, 2, 3)
@@ -114,7 +115,8 @@ func (c *doomed) wantReport(want ...string) {
 		})
 	})
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		c.t.Errorf("the report is %q, want %q", got, want)
 	}
 }
@@ -220,7 +222,8 @@ func TestRecoveryRepeatsLostMarkers(t *testing.T) {
 	wantErr(t, "a commit during the outage", c.finish(aborted, true), nil)
 	c.recover()
 
-	c.wantReport(line(txn.Committed, committed, ""), line(txn.Committed, committed, name), line(txn.Incomplete, aborted, aborted.id), line(txn.Aborted, aborted, ""))
+	c.wantReport(line(txn.Committed, committed, ""), line(txn.Committed, committed, name),
+		line(txn.Incomplete, aborted, aborted.id), line(txn.Aborted, aborted, ""))
 	c.wantStable(c.inside, "committed")
 	c.wantOffset(name, 0)
 }

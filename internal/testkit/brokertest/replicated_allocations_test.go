@@ -39,7 +39,8 @@ func TestReplicatedAppendsAllocateLittle(t *testing.T) {
 	appends := make([]shard.Append, 48)
 	var sent, offsets record.Offset
 	done := func(a *shard.Append) {
-		if offsets += a.Base; a.Err != nil {
+		offsets += a.Base
+		if a.Err != nil {
 			t.Error(a.Err)
 		}
 	}

@@ -111,7 +111,8 @@ func (c *Cluster) run(tb testing.TB, id record.NodeID, adjust func(*broker.Optio
 		adjust(&o)
 	}
 	ready := ForceTrash(tb, &o)
-	if o.Gateway = id != 1; o.Gateway {
+	o.Gateway = id != 1
+	if o.Gateway {
 		o.Joins, err = c.Data.Shards(), st.Bootstrap(store.Meta{Cluster: c.Data.ClusterID(), Node: id}, nil)
 	}
 	if err == nil {

@@ -27,7 +27,8 @@ func delayed(t *testing.T, n *Node, q *queues.Queue, value string, d time.Durati
 func scheduled(t *testing.T, n *Node, q *queues.Queue) (list []queues.Scheduled) {
 	t.Helper()
 	q.Scheduled(0, 100, func(l []queues.Scheduled, err error) {
-		if list = l; err != nil {
+		list = l
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -107,7 +108,8 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	p := &queues.Publish{
 		Batch: Batch("x"), Targets: n.QueuesOf("", n.Create("topic", 1).Name), Info: queues.BatchInfo{Delay: 5}, Done: func(*queues.Publish) {},
 	}
-	if n.Queues.Publish(p); !errors.Is(p.Err, broker.ErrNotQueue) {
+	n.Queues.Publish(p)
+	if !errors.Is(p.Err, broker.ErrNotQueue) {
 		t.Errorf("a delay in a topic: %v", p.Err)
 	}
 }

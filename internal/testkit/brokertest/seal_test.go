@@ -128,7 +128,8 @@ func TestAutoDeleteMovesDeadLettersFirst(t *testing.T) {
 		}
 		n.Queues.Settle(w.session, queues.Reject, w.leases[1:], nil)
 		w.close()
-		if n.Advance(time.Second); !q.Deleted() || dead.Stats().Ready != 2 {
+		n.Advance(time.Second)
+		if !q.Deleted() || dead.Stats().Ready != 2 {
 			t.Errorf("after %d steps: %d dead letters; the queue is deleted: %t", steps, dead.Stats().Ready, q.Deleted())
 		}
 	}

@@ -54,7 +54,11 @@ func TestSortedSetsSurvive(t *testing.T) {
 		wantErr(t, "an operation", err, nil)
 		return members
 	}
-	for round, next := range []func() *Node{func() *Node { return n.Crash(false) }, func() *Node { return n.Restart() }, func() *Node { return n.Crash(false) }} {
+	for round, next := range []func() *Node{
+		func() *Node { return n.Crash(false) },
+		func() *Node { return n.Restart() },
+		func() *Node { return n.Crash(false) },
+	} {
 		run(addMembers(100*round, 100*round+150, float64(-round)))
 		run(popOne)
 		want := run(listAll)
@@ -146,7 +150,8 @@ func TestMirrorsCopySortedSets(t *testing.T) {
 		size, refused := copyItems(t, source, f)
 		want, _ := source.Items.Item(key, true)
 		got, _ := target.Items.Item(key, true)
-		if got == nil || got.Ends != want.Ends || got.IsSet() != want.IsSet() || !slices.Equal(run(target, key, listAll), run(source, key, listAll)) {
+		if got == nil || got.Ends != want.Ends || got.IsSet() != want.IsSet() ||
+			!slices.Equal(run(target, key, listAll), run(source, key, listAll)) {
 			t.Fatalf("step %d: the copy is %+v, want %+v", i, got, want)
 		}
 		if size > step.maxBytes || refused != 1 || len(run(target, taken, listAll)) != 1 {

@@ -78,7 +78,15 @@ var usesOfTopic = map[string]definer{
 func startWithDenial(t *testing.T) *Node {
 	n := Start(t, Options{})
 	n.MustDeclare("q")
-	rule := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "t", Operation: access.OpAll, Deny: true, Host: access.Any}
+	rule := access.Rule{
+		Principal: "ann",
+		Type:      access.Topic,
+		Matching:  access.Literal,
+		Name:      "t",
+		Operation: access.OpAll,
+		Deny:      true,
+		Host:      access.Any,
+	}
 	if err := n.Ask(func(done func(error)) { n.Metadata.PutRules(nil, []access.Rule{rule}, done) }); err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +138,8 @@ func TestADeniedTopicCannotCommitAfterARoute(t *testing.T) {
 			n.wantAnswer(defined, nil)
 			n.wantAnswer(created, broker.ErrInvalidArgument)
 			n = n.Crash(false)
-			if n.Settle(); n.Metadata.Exchange("", "t") != nil {
+			n.Settle()
+			if n.Metadata.Exchange("", "t") != nil {
 				t.Error("the topic exists")
 			}
 		})

@@ -78,7 +78,8 @@ func TestStreamObeysPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("under a policy", "3000000", "2592000000")
-	if err := put(metadata.Policy{Name: "bad", Pattern: "^s", ApplyTo: route.ToAll, Definition: route.AppendText(nil, "max-age", "soon")}); !errors.Is(err, broker.ErrInvalidArgument) {
+	err := put(metadata.Policy{Name: "bad", Pattern: "^s", ApplyTo: route.ToAll, Definition: route.AppendText(nil, "max-age", "soon")})
+	if !errors.Is(err, broker.ErrInvalidArgument) {
 		t.Errorf("an age that is none: %v", err)
 	}
 	if _, err := n.Alter("s", metadata.ConfigChange{Name: "retention.ms", Value: "1"}); !errors.Is(err, broker.ErrInvalidConfig) {
@@ -112,7 +113,13 @@ func TestStreamsAreDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	args := route.AppendText(nil, "x-queue-type", "stream")
 	declare := func(name string, durable, autoDelete bool, args route.Table) error {
-		_, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: durable, AutoDelete: autoDelete, Arguments: args, Settings: queues.DefaultQueueSettings()})
+		_, _, err := n.Declare(broker.QueueSpec{
+			Name:       name,
+			Durable:    durable,
+			AutoDelete: autoDelete,
+			Arguments:  args,
+			Settings:   queues.DefaultQueueSettings(),
+		})
 		return err
 	}
 	for _, c := range []struct{ durable, autoDelete bool }{{false, false}, {true, true}} {
@@ -155,8 +162,24 @@ func TestStreamsAreDeclared(t *testing.T) {
 
 func TestAges(t *testing.T) {
 	for text, want := range map[string]int64{
-		"7D": 604_800_000, "1Y": 31_536_000_000, "1M": 2_592_000_000, "2h": 7_200_000, "90m": 5_400_000, "10s": 10_000,
-		"": 0, "D": 0, "7": 0, "0D": 0, "-1D": 0, "+1D": 0, "1 D": 0, "1.5D": 0, "7d": 0, "7Dx": 0, "99999999999999999999D": 0, "9999999999999Y": 0,
+		"7D":                    604_800_000,
+		"1Y":                    31_536_000_000,
+		"1M":                    2_592_000_000,
+		"2h":                    7_200_000,
+		"90m":                   5_400_000,
+		"10s":                   10_000,
+		"":                      0,
+		"D":                     0,
+		"7":                     0,
+		"0D":                    0,
+		"-1D":                   0,
+		"+1D":                   0,
+		"1 D":                   0,
+		"1.5D":                  0,
+		"7d":                    0,
+		"7Dx":                   0,
+		"99999999999999999999D": 0,
+		"9999999999999Y":        0,
 	} {
 		if got, ok := route.ParseAge(text); got != want || ok != (want > 0) {
 			t.Errorf("%q is %d, %v", text, got, ok)

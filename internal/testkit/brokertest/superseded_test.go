@@ -22,7 +22,8 @@ func TestSupersededLeaseAccepts(t *testing.T) {
 	older := first.leases["kept"]
 	older.Term--
 	first.leases["older than its record"] = older // as after a recovery that has reused the offset
-	want(t, "another record's lease", first.settle(q, queues.Accept, "older than its record"), "older than its record: the lease has another owner. ")
+	want(t, "another record's lease", first.settle(q, queues.Accept, "older than its record"),
+		"older than its record: the lease has another owner. ")
 	want(t, "accepted", first.settle(q, queues.Accept, "held", "expired", "released", "held"), "held: the record is settled. ")
 	want(t, "counts", counts(q), "ready 0 unacked 1")
 	if bytes := q.Stats().Bytes; bytes != int64(len("kept")) {

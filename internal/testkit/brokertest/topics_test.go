@@ -79,7 +79,8 @@ func TestCreateRefusals(t *testing.T) {
 		if c.want == nil {
 			continue
 		}
-		n.Metadata.CreateTopics(nil, []metadata.NewTopic{c.topic, {Name: "beside", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { got = r })
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{c.topic, {Name: "beside", Partitions: 1, Replication: -1}},
+			false, func(r []metadata.TopicResult) { got = r })
 		n.Settle()
 		if len(got) != 2 || !errors.Is(got[0].Err, c.want) || got[1].Err != nil || got[1].Topic != n.Metadata.Topic("beside") {
 			t.Errorf("creating %+v and another: %+v, want %v", c.topic, got, c.want)
@@ -157,7 +158,8 @@ func TestGrowAndAlter(t *testing.T) {
 			t.Errorf("partition %d does not obey", p.Number())
 		}
 	}
-	if _, err := n.Alter("t", metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.bytes", Value: "x"}); !errors.Is(err, broker.ErrInvalidConfig) {
+	if _, err := n.Alter("t", metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.bytes", Value: "x"}); !errors.Is(err,
+		broker.ErrInvalidConfig) {
 		t.Errorf("altering to nonsense: %v", err)
 	}
 	n = n.Restart()
@@ -173,7 +175,8 @@ func TestDefinitionsReachTheShardsWhateverHappens(t *testing.T) {
 		n := Start(t, Options{})
 		n.Create("first", 3)
 		answered := false
-		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 3, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 3, Replication: -1}},
+			false, func([]metadata.TopicResult) { answered = true })
 		n.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "first"}}, func([]metadata.TopicResult) {})
 		for range steps {
 			n.Step()
@@ -304,7 +307,8 @@ func TestDefinitionsAreSentAgain(t *testing.T) {
 		})
 		p := n.Create("big", 1).Partitions[0]
 		answered := false
-		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 1, Replication: -1}},
+			false, func([]metadata.TopicResult) { answered = true })
 		for range steps {
 			n.Step()
 		}

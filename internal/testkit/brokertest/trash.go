@@ -26,7 +26,8 @@ func WithTrash(t *testing.T, tests ...func(*testing.T)) {
 			used := new(atomic.Bool)
 			trashTests.Store(t.Name(), used)
 			t.Cleanup(func() {
-				if trashTests.Delete(t.Name()); !used.Load() && !t.Skipped() {
+				trashTests.Delete(t.Name())
+				if !used.Load() && !t.Skipped() {
 					t.Error("nothing went to the trash")
 				}
 			})

@@ -40,7 +40,10 @@ func (n *Node) keeps(name string) {
 	}
 	var state redisstream.Stream
 	err := n.Await(func(done func(error)) {
-		n.RedisGroups.Inspect(t.Partitions[0], redisgroups.Selection{}, func(info *redisgroups.StreamInfo, err error) { state = info.State; done(err) })
+		n.RedisGroups.Inspect(t.Partitions[0], redisgroups.Selection{}, func(info *redisgroups.StreamInfo, err error) {
+			state = info.State
+			done(err)
+		})
 	})
 	if err != nil || state.Expires != 0 || state.Expired {
 		n.tb.Errorf("%s has the state %+v, %v", name, state, err)

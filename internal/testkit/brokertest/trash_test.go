@@ -247,7 +247,8 @@ func TestWhatGoesToTheTrash(t *testing.T) {
 func TestANewClusterHasATrashByDefault(t *testing.T) {
 	n := Start(t, Options{})
 	n.Create("t", 1)
-	if n = n.Restart(); n.Metadata.TrashRetention() != 6*time.Hour || n.deleteAs(byPerson, "t") == nil {
+	n = n.Restart()
+	if n.Metadata.TrashRetention() != 6*time.Hour || n.deleteAs(byPerson, "t") == nil {
 		t.Errorf("the retention is %s; in the trash: %q", n.Metadata.TrashRetention(), n.trashNames())
 	}
 }

@@ -68,7 +68,8 @@ func testReplaceAndDelete(t *testing.T, b bucket.Bucket) {
 	for range 2 { // the bucket shares no memory with its callers
 		clear(data)
 		var err error
-		if data, err = b.Get(t.Context(), "a/b", 0, -1); err != nil || string(data) != "short" {
+		data, err = b.Get(t.Context(), "a/b", 0, -1)
+		if err != nil || string(data) != "short" {
 			t.Fatalf("after a second put: %q, %v", data, err)
 		}
 	}
@@ -92,7 +93,8 @@ func testList(t *testing.T, b bucket.Bucket) {
 	} {
 		var got []string
 		err := b.List(t.Context(), prefix, func(i bucket.Info) error {
-			if got = append(got, i.Key); i.Size != int64(len(i.Key)) {
+			got = append(got, i.Key)
+			if i.Size != int64(len(i.Key)) {
 				return fmt.Errorf("%s has size %d", i.Key, i.Size)
 			}
 			return nil

@@ -130,7 +130,8 @@ func (fs *FS) dir(name string) (*node, string, error) {
 	dirs, last := split(name)
 	d := fs.root
 	for _, part := range dirs {
-		if d = d.names[part]; d == nil || !d.isDir() {
+		d = d.names[part]
+		if d == nil || !d.isDir() {
 			return nil, "", os.ErrNotExist
 		}
 	}
@@ -291,7 +292,8 @@ func (fs *FS) MkdirAll(name string, _ os.FileMode) error {
 		if d.names[part] == nil {
 			d.move(move{to: part, n: newDir()})
 		}
-		if d = d.names[part]; !d.isDir() {
+		d = d.names[part]
+		if !d.isDir() {
 			return pathError("mkdir", name, syscall.ENOTDIR)
 		}
 	}

@@ -59,7 +59,8 @@ func (o *Overlapping) Await(<-chan struct{}) {
 		err = fmt.Errorf("the buffer of a write at %d changed in flight", w.off)
 	case o.rng.IntN(3) == 0:
 		at := o.rng.IntN(len(w.p)/directPage) * directPage
-		if _, err = w.f.WriteAt(w.started[at:at+directPage], w.off+int64(at)); err == nil {
+		_, err = w.f.WriteAt(w.started[at:at+directPage], w.off+int64(at))
+		if err == nil {
 			return
 		}
 	default:

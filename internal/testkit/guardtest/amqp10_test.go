@@ -58,7 +58,8 @@ func amqp10Answer(c net.Conn, _ []byte) string {
 			return text.String()
 		}
 		more, last := amqp10Text(f)
-		if text.WriteString(more); last {
+		text.WriteString(more)
+		if last {
 			return text.String()
 		}
 	}
@@ -127,7 +128,12 @@ func amqp10Manage(route string, arguments field.Table, pairs ...string) []byte {
 		body = append(body, wire.String(text))
 	}
 	method, path, _ := strings.Cut(route, " ")
-	properties := []wire.Value{convert.MessageID: wire.Ulong(1), convert.To: wire.String(path), convert.Subject: wire.String(method), convert.ReplyTo: wire.String("$me")}
+	properties := []wire.Value{
+		convert.MessageID: wire.Ulong(1),
+		convert.To:        wire.String(path),
+		convert.Subject:   wire.String(method),
+		convert.ReplyTo:   wire.String("$me"),
+	}
 	message := append(amqp10Section(wire.DescProperties, wire.List(properties...)), amqp10Section(wire.DescValue, wire.Map(body...))...)
 	requests, responses := amqp10frames.Sender("/management"), amqp10frames.Receiver("/management")
 	paired := wire.Map(wire.Symbol("paired"), wire.Bool(true))
@@ -223,12 +229,20 @@ func waitOnLink(presettled bool) func(*node, net.Conn, string, named) func() str
 func (n *node) acceptOnLink(name string) string {
 	c := n.connect(&amqp10Protocol, root)
 	_, _ = c.Write(amqp10frames.Encode(amqp10frames.Receiver("/queues/"+name), amqp10frames.Drain(1)))
-	settle := amqp10frames.Encode(&wire.Disposition{Role: wire.Receiver, Settled: true, State: wire.State{Kind: wire.DescAccepted}}, &wire.End{})
+	settle := amqp10frames.Encode(&wire.Disposition{
+		Role:    wire.Receiver,
+		Settled: true,
+		State:   wire.State{Kind: wire.DescAccepted},
+	}, &wire.End{})
 	return amqp10Answer(c, nil) + n.ask(&amqp10Protocol, c, settle)
 }
 
 func amqp10Removal(harms objectClass, route string) removal {
-	return removal{[]string{"amqp10 management, " + route}, harms, func(n *node, name string) string { return n.askAMQP10(amqp10Request(route, name, nil)) }}
+	return removal{
+		[]string{"amqp10 management, " + route},
+		harms,
+		func(n *node, name string) string { return n.askAMQP10(amqp10Request(route, name, nil)) },
+	}
 }
 
 // amqp10Step publishes, or sends a management request.
@@ -248,7 +262,9 @@ func (d *dialogue) amqp10Step(route string) pending {
 // A link is authorized when it attaches, but that does not cover its messages.
 func TestAMQP10MessagesAreAuthorized(t *testing.T) {
 	n, o := start(t), namedQueue(queue)
-	asRoot := amqp10Section(wire.DescProperties, wire.List([]wire.Value{convert.UserID: wire.ValueOf(wire.AppendBinary(nil, []byte(root)))}...))
+	asRoot := amqp10Section(wire.DescProperties, wire.List([]wire.Value{
+		convert.UserID: wire.ValueOf(wire.AppendBinary(nil, []byte(root))),
+	}...))
 	attach := amqp10frames.Encode(amqp10frames.Sender("/queues/" + queue))
 	publish := func(user string, change func(*node, string), sections ...[]byte) string {
 		n.addUser(user, topicRule(user, queue, false))

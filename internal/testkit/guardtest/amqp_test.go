@@ -76,7 +76,8 @@ func amqpOperations(n *node, _ string) (all []operation) {
 		op.unfinished = bytes.Clone(op.plain)
 		binary.BigEndian.PutUint32(op.unfinished[3:], frameMax-8)
 		if id == wire.IDBasicPublish { // a body may be far larger than a frame
-			op.unfinished = wire.AppendContentHeader(wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(queue)}), 1, 100<<20, &field.Properties{})
+			op.unfinished = wire.AppendContentHeader(wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(queue)}),
+				1, 100<<20, &field.Properties{})
 			op.unfinished = wire.AppendBody(op.unfinished, 1, []byte("x"), frameMax)
 		}
 		all = append(all, op)

@@ -45,7 +45,8 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 	}
 	log := n.auditLog()
 	for _, c := range cases {
-		if line := `"login-failed","protocol":"` + cmp.Or(c.auditedAs, c.name) + `","client":"127.0.0.1","user":"root","operation":"` + c.mechanism; !strings.Contains(log, line) {
+		line := `"login-failed","protocol":"` + cmp.Or(c.auditedAs, c.name) + `","client":"127.0.0.1","user":"root","operation":"` + c.mechanism
+		if !strings.Contains(log, line) {
 			t.Errorf("no %s in\n%s", line, log)
 		}
 	}
@@ -97,8 +98,10 @@ func TestChangesAreAudited(t *testing.T) {
 		if c.line == "" {
 			continue
 		}
-		before, after, found := strings.Cut(log, `"change","protocol":"`+cmp.Or(c.auditedAs, c.name)+`","client":"127.0.0.1","user":"root","operation":`+c.line)
-		if log = before + after; !found {
+		before, after, found := strings.Cut(log,
+			`"change","protocol":"`+cmp.Or(c.auditedAs, c.name)+`","client":"127.0.0.1","user":"root","operation":`+c.line)
+		log = before + after
+		if !found {
 			t.Errorf("the audit log lacks %s", c.line)
 		}
 	}

@@ -73,7 +73,8 @@ func awsRequest(service *aws.Service, operation, body, key, secret string) []byt
 	}
 	canonical := fmt.Sprintf("POST\n/\n\nhost:localhost\nx-amz-date:%s\n%s\n%s\n%x", now, target, signed, sha256.Sum256([]byte(body)))
 	sum := []byte("AWS4" + secret)
-	for _, part := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", now, scope, sha256.Sum256([]byte(canonical)))) {
+	for _, part := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x",
+		now, scope, sha256.Sum256([]byte(canonical)))) {
 		mac := hmac.New(sha256.New, sum)
 		mac.Write([]byte(part))
 		sum = mac.Sum(nil)
@@ -109,7 +110,8 @@ func addParameters(form url.Values, name string, value any) {
 func awsOperations(n *node, user string) (all []operation) {
 	streams := kinesis.New(kinesis.Options{})
 	// GetRecords names its stream by an iterator, which another user may have passed on.
-	request := awsRequest(&streams, "GetShardIterator", `{"StreamName":"`+wide+`","ShardId":"`+shardID+`","ShardIteratorType":"LATEST"}`, root, password)
+	request := awsRequest(&streams, "GetShardIterator",
+		`{"StreamName":"`+wide+`","ShardId":"`+shardID+`","ShardIteratorType":"LATEST"}`, root, password)
 	_, iterator, _ := strings.Cut(n.ask(&httpProtocol, n.connect(&protocol{name: "aws"}, ""), request), `"ShardIterator":`)
 	for _, service := range []aws.Service{sqs.New(sqs.Options{}), sns.New(sns.Options{}), streams, dynamodb.New(dynamodb.Options{})} {
 		for _, o := range service.Operations {

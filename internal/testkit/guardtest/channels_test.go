@@ -70,7 +70,8 @@ func TestWithdrawnRightsReachSubscribers(t *testing.T) {
 			c := n.subscribe(user, subscribe+user)
 			n.askRedis(publish + user + " allowed")
 			n.readUntil(c, "allowed\r\n")
-			if change.do(n, user); subscribe == "PSUBSCRIBE " && change.name != "user deleted" {
+			change.do(n, user)
+			if subscribe == "PSUBSCRIBE " && change.name != "user deleted" {
 				n.askRedis(publish + user + " forbidden")
 				if answer := n.ask(&redisProtocol, c, redisCommand("PING")); answer != "*2\r\n$4\r\npong\r\n$0\r\n\r\n" {
 					t.Errorf("%s%s: %q", subscribe, change.name, answer)

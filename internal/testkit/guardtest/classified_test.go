@@ -153,7 +153,8 @@ var testedElsewhere = map[string]string{
 // servedOperations returns every operation of every listener, as "protocol name".
 func servedOperations(n *node) (all []string) {
 	for _, l := range n.Listening() {
-		if l.Protocol != "cluster" && !slices.ContainsFunc(protocols, func(p *protocol) bool { return p.name == strings.TrimSuffix(l.Protocol, "-ws") }) {
+		if l.Protocol != "cluster" &&
+			!slices.ContainsFunc(protocols, func(p *protocol) bool { return p.name == strings.TrimSuffix(l.Protocol, "-ws") }) {
 			n.t.Errorf("the protocol %s is not among those that this package walks", l.Protocol)
 		}
 	}

@@ -15,9 +15,14 @@ func connectOperations(n *node, user string) (all []operation) {
 	login := basic(user, password)
 	for _, pattern := range n.promised("connect") {
 		route := wildcard.ReplaceAllString(pattern, "0")
-		op := operation{name: route, plain: httpRequest(route, login, "{}"), unfinished: []byte(route + " HTTP/1.1\r\n" + login), oversized: map[string][]byte{
-			"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),
-		}}
+		op := operation{
+			name:       route,
+			plain:      httpRequest(route, login, "{}"),
+			unfinished: []byte(route + " HTTP/1.1\r\n" + login),
+			oversized: map[string][]byte{
+				"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),
+			},
+		}
 		if strings.HasPrefix(route, "P") { // PATCH, POST and PUT
 			op.unfinished = unfinished(httpRequest(route, login, "{"))
 			op.oversized["offsets"] = httpRequest(route, login, `{"offsets":[`+strings.Repeat("{},", longList)+"{}]}")

@@ -82,10 +82,13 @@ func TestTheDefaultExchangeNamesItsQueue(t *testing.T) {
 	}
 	const shovel = `{"value":{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"idle",%s}}`
 	for target, accepted := range map[string]bool{queue: true, topic: false} {
-		n.wantHTTP(accepted, "denied", "PUT /api/queues/%2F/to-"+target, fmt.Sprintf(`{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":%q}}`, target))
-		n.wantHTTP(accepted, "denied", "PUT /api/parameters/shovel/%2F/s", fmt.Sprintf(shovel, `"dest-exchange":"","dest-exchange-key":"`+target+`"`))
-		answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""), httpRequest("POST /api/exchanges/%2F/amq.default/publish", basic("denied", password),
-			fmt.Sprintf(`{"properties":{},"routing_key":%q,"payload":"m","payload_encoding":"string"}`, target)))
+		n.wantHTTP(accepted, "denied", "PUT /api/queues/%2F/to-"+target,
+			fmt.Sprintf(`{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":%q}}`, target))
+		n.wantHTTP(accepted, "denied", "PUT /api/parameters/shovel/%2F/s",
+			fmt.Sprintf(shovel, `"dest-exchange":"","dest-exchange-key":"`+target+`"`))
+		answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""),
+			httpRequest("POST /api/exchanges/%2F/amq.default/publish", basic("denied", password),
+				fmt.Sprintf(`{"properties":{},"routing_key":%q,"payload":"m","payload_encoding":"string"}`, target)))
 		if strings.Contains(answer, `"routed":true`) != accepted {
 			t.Errorf("publishing to %s over HTTP: %s", target, answer)
 		}
@@ -122,9 +125,16 @@ func TestExchangeRulesAreExportedAndHiddenFromKafka(t *testing.T) {
 	list, remove := kmsg.NewPtrDescribeACLsRequest(), kmsg.NewPtrDeleteACLsRequest()
 	list.Version, list.ResourceType, list.ResourcePatternType, list.Operation, list.PermissionType = 1, 1, 1, 1, 1 // any
 	remove.Version = 1
-	remove.Filters = []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, Principal: new("User:ann"), ResourcePatternType: 1, Operation: 1, PermissionType: 1}}
+	remove.Filters = []kmsg.DeleteACLsRequestFilter{{
+		ResourceType:        1,
+		Principal:           new("User:ann"),
+		ResourcePatternType: 1,
+		Operation:           1,
+		PermissionType:      1,
+	}}
 	for _, request := range []kmsg.Request{list, remove} {
-		if answer := n.ask(&kafkaProtocol, n.connect(&kafkaProtocol, root), kafkaFrame(request)); answer == "" || strings.Contains(answer, "hush") {
+		answer := n.ask(&kafkaProtocol, n.connect(&kafkaProtocol, root), kafkaFrame(request))
+		if answer == "" || strings.Contains(answer, "hush") {
 			t.Errorf("%T: %q", request, answer)
 		}
 	}
@@ -146,10 +156,16 @@ func TestTagsGrantByEntryPoint(t *testing.T) {
 	}
 	var granted []string
 	for _, user := range []string{access.AdministratorTag, access.MonitoringTag, powerless} {
-		for via, entry := range []string{access.ViaClient: "client", access.ViaKafka: "kafka", access.ViaOperator: "operator", access.ViaManagement: "management"} {
+		for via, entry := range []string{
+			access.ViaClient:     "client",
+			access.ViaKafka:      "kafka",
+			access.ViaOperator:   "operator",
+			access.ViaManagement: "management",
+		} {
 			for _, name := range []string{topic, "denied"} {
 				for _, a := range []access.Action{access.Describe, access.Delete, access.Consume} {
-					if n.Broker().Authorize(access.Principal{Name: user, Via: access.EntryPoint(via)}, a, access.Resource{Type: access.Topic, Name: name}) == nil {
+					if n.Broker().Authorize(access.Principal{Name: user, Via: access.EntryPoint(via)},
+						a, access.Resource{Type: access.Topic, Name: name}) == nil {
 						granted = append(granted, fmt.Sprint(user, " ", entry, " ", a, " ", name))
 					}
 				}

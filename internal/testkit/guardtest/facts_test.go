@@ -19,7 +19,8 @@ const (
 // guardedFacts matches what the right to describe must not reveal: settings, messages, entry ids,
 // and names of topics and groups that the user is denied. The console shows the retention as
 // 777 days.
-var guardedFacts = regexp.MustCompile(`67132800000|\b777 d\b|consumer\.session\.timeout|7654321-7|` + confidential + `|` + confidentialBase64 + `|` + hidden)
+var guardedFacts = regexp.MustCompile(`67132800000|\b777 d\b|consumer\.session\.timeout|7654321-7|` + confidential +
+	`|` + confidentialBase64 + `|` + hidden)
 
 // createFacts creates objects that have all the guardedFacts.
 func (n *node) createFacts() {
@@ -36,13 +37,18 @@ func (n *node) createFacts() {
 // commit commits offset 0 of a topic's first partition for a group.
 func (n *node) commit(group, topic string) {
 	n.acknowledged(n.ask(&kafkaProtocol, n.connect(&kafkaProtocol, ""), kafkaFrame(&kmsg.OffsetCommitRequest{
-		Version: 8, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}},
+		Version:    8,
+		Group:      group,
+		Generation: -1,
+		Topics:     []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}},
 	})), "ErrorCode:0 ")
 }
 
 // consolePages returns requests for the console's pages about n.target.
 func (n *node) consolePages(user string) (all []operation) {
-	for _, path := range []string{"/topics", "/topic", "/streams", "/stream", "/queues", "/queue", "/groups", "/group", "/messages", "/find", "/"} {
+	for _, path := range []string{
+		"/topics", "/topic", "/streams", "/stream", "/queues", "/queue", "/groups", "/group", "/messages", "/find", "/",
+	} {
 		all = append(all, operation{name: "GET " + path, plain: httpRequest("GET "+path+"?name="+n.target, basic(user, password), "")})
 	}
 	return all
@@ -60,7 +66,15 @@ func TestDescribingRevealsNoOtherFacts(t *testing.T) {
 		r.Operation = access.OpDescribe
 		rules = append(rules, r)
 	}
-	group := access.Rule{Principal: user, Type: access.Group, Matching: access.Literal, Name: hidden, Operation: access.OpAll, Deny: true, Host: access.Any}
+	group := access.Rule{
+		Principal: user,
+		Type:      access.Group,
+		Matching:  access.Literal,
+		Name:      hidden,
+		Operation: access.OpAll,
+		Deny:      true,
+		Host:      access.Any,
+	}
 	settings := group
 	settings.Name, settings.Operation = access.Any, access.OpDescribeConfigs
 	n.addUser(user, append(rules, group, settings)...)

@@ -32,7 +32,8 @@ func TestImportChecksWhatTheAPIChecks(t *testing.T) {
 			t.Errorf("the import accepts %s: %s", c.definitions, answer)
 		}
 	}
-	if answer := n.askHTTP("POST /api/definitions", `{"vhosts":[{"description":"nameless"}]}`); !strings.Contains(answer, "a vhost needs a name") {
+	answer := n.askHTTP("POST /api/definitions", `{"vhosts":[{"description":"nameless"}]}`)
+	if !strings.Contains(answer, "a vhost needs a name") {
 		t.Errorf("a vhost without a name: %s", answer)
 	}
 }

@@ -86,7 +86,8 @@ func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
 	n.addPolicymaker("narrow", "^mine")
 	n.addPolicymaker("free", ".*")
 	for _, user := range []string{"free", "denied", "narrow"} {
-		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/tcp", `{"value":{"uri":"amqp://`+n.Address("amqp", false)+`"}}`)
+		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/tcp",
+			`{"value":{"uri":"amqp://`+n.Address("amqp", false)+`"}}`)
 		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp://"}}`)
 		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream-set/%2F/set", `{"value":[{"upstream":"up","queue":"vault"}]}`)
 		n.wantHTTP(user == "free", user, "PUT /api/policies/%2F/p", `{"pattern":"^mine$","definition":{"federation-upstream":"up"}}`)
@@ -108,13 +109,19 @@ func TestPoliciesStayClearOfDenials(t *testing.T) {
 		n.wantHTTP(accepted, "ann", "PUT /api/policies/%2F/p", policy(pattern))
 	}
 	n.wantHTTP(false, "ann", "PUT /api/policies/%2F/p", `{"pattern":"^mine","definition":{"dead-letter-exchange":"","dead-letter-routing-key":"vault"}}`)
-	for _, route := range []string{"PUT /v1/policies/p", "PUT /api/operator-policies/%2F/p", "POST /api/definitions", "POST /api/definitions/%2F"} {
+	for _, route := range []string{
+		"PUT /v1/policies/p",
+		"PUT /api/operator-policies/%2F/p",
+		"POST /api/definitions",
+		"POST /api/definitions/%2F",
+	} {
 		body := policy("^vault$")
 		if strings.HasPrefix(route, "POST") {
 			body = `{"policies":[{"vhost":"/","name":"p",` + body[1:] + `]}`
 		}
 		request := httpRequest(route, "X-Forwarded-For: 192.0.2.1\r\n"+basic("ann", password), body)
-		if answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request); !strings.HasPrefix(answer, "401") && !strings.HasPrefix(answer, "403") {
+		answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request)
+		if !strings.HasPrefix(answer, "401") && !strings.HasPrefix(answer, "403") {
 			t.Errorf("%s: %.300s", route, answer)
 		}
 	}
@@ -148,7 +155,8 @@ func TestConnectionsOfADeletedUserDoNotRevive(t *testing.T) {
 func TestDenialsHoldForNamesThatDoNotExistYet(t *testing.T) {
 	n := start(t)
 	n.createTopic("sec", 2)
-	n.addPolicymaker("ann", ".*", denial("ann", access.Topic, "fut.ure", access.OpWrite), topicRule("ann", "sec", true), topicRule("ann", "later", true))
+	n.addPolicymaker("ann", ".*", denial("ann", access.Topic, "fut.ure", access.OpWrite),
+		topicRule("ann", "sec", true), topicRule("ann", "later", true))
 	for key, accepted := range map[string]bool{"fut:ure": false, "sec:{2}": false, "later:{0}": false, "other:{0}": true} {
 		n.wantRedis(accepted, "ann", "XADD "+key+" * a 1")
 		if created := n.Broker().Metadata.TopicOf("", key) != nil; created != accepted {

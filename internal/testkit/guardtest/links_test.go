@@ -34,7 +34,9 @@ func startWithDeniedNames(t *testing.T) *node {
 // awaitLinks waits until the status of the federation links has a text the given number of times.
 func (n *node) awaitLinks(count int, text string) {
 	n.t.Helper()
-	n.eventually(fmt.Sprint(count, " links say ", text), func() bool { return strings.Count(n.askHTTP("GET /api/federation-links", ""), text) == count })
+	n.eventually(fmt.Sprint(count, " links say ", text), func() bool {
+		return strings.Count(n.askHTTP("GET /api/federation-links", ""), text) == count
+	})
 }
 
 func federate(name, set string) string {
@@ -100,7 +102,8 @@ func TestLinksThatNobodyMayRun(t *testing.T) {
 	n.wantHTTP(true, root, putPolicy, federate("(own|f.fifo)", "all"))
 	n.awaitLinks(2, "belongs to another link")
 	n.awaitLinks(1, "a FIFO topic")
-	if answer := n.askHTTP("GET /v1/health?checks=federation", ""); strings.Count(answer, "is not federated") != 4 { // in the message, and as findings
+	// In the message, and as findings.
+	if answer := n.askHTTP("GET /v1/health?checks=federation", ""); strings.Count(answer, "is not federated") != 4 {
 		t.Errorf("the health is %s", answer)
 	}
 }
@@ -111,7 +114,8 @@ func TestAnImportDoesNotAcceptADeniedUsersPolicy(t *testing.T) {
 	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`)
 	exported := n.askHTTP("GET /api/policies", "")
 	exported = exported[strings.Index(exported, `[{"`) : strings.LastIndex(exported, "}]")+2]
-	if answer := n.askHTTP("POST /api/definitions", `{"sns_topics":[{"name":"denied"}],"policies":`+exported+`}`); !strings.Contains(answer, "routes messages") {
+	answer := n.askHTTP("POST /api/definitions", `{"sns_topics":[{"name":"denied"}],"policies":`+exported+`}`)
+	if !strings.Contains(answer, "routes messages") {
 		t.Errorf("the import answers %s", answer)
 	}
 }

@@ -49,7 +49,8 @@ func TestOtherHostNames(t *testing.T) {
 		if answer := ask("allowed.test\r\nX-Forwarded-For: 192.0.2.1"); !strings.Contains(answer, "a proxy has forwarded") {
 			t.Errorf("%.30q through a proxy: %.600s", x.request, answer)
 		}
-		if answer := ask("Allowed.test:4566"); !strings.HasPrefix(answer, "200 "+http.StatusText(http.StatusOK)) || strings.Contains(answer, "local-hosts") {
+		answer := ask("Allowed.test:4566")
+		if !strings.HasPrefix(answer, "200 "+http.StatusText(http.StatusOK)) || strings.Contains(answer, "local-hosts") {
 			t.Errorf("%.30q under an allowed name: %.600s", x.request, answer)
 		}
 	}

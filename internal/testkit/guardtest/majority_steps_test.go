@@ -57,7 +57,8 @@ func (d *dialogue) step(step string) (p pending) {
 
 func (d *dialogue) expand(name string) string {
 	var value any
-	switch name = strings.Trim(name, "<>"); name {
+	name = strings.Trim(name, "<>")
+	switch name {
 	case "id":
 		value = d.Broker().Metadata.Topic(d.name).UUID
 	case "batch":
@@ -65,7 +66,8 @@ func (d *dialogue) expand(name string) string {
 	case "idempotent", "transactional":
 		header := record.Template(record.None)
 		header.ProducerID, _ = strconv.ParseInt(d.field("ProducerID"), 10, 64)
-		if header.ProducerEpoch, header.BaseSequence = 0, 0; name == "transactional" {
+		header.ProducerEpoch, header.BaseSequence = 0, 0
+		if name == "transactional" {
 			header.Attributes |= 1 << 4
 		}
 		var b record.Builder
@@ -81,7 +83,8 @@ func (d *dialogue) expand(name string) string {
 
 func (d *dialogue) conn(p *protocol) net.Conn {
 	if d.conns[p] == nil {
-		if d.conns[p] = d.connect(p, ""); p == &amqpProtocol {
+		d.conns[p] = d.connect(p, "")
+		if p == &amqpProtocol {
 			amqpLogIn(d.conns[p], "guest", "guest")
 		}
 	}
@@ -123,7 +126,8 @@ func (d *dialogue) redisStep(commands []string) pending {
 		var replies []string
 		for lines := bufio.NewScanner(c); lines.Scan(); {
 			line := lines.Text()
-			if replies = append(replies, line); line == "+PONG" || line == "*-1" || strings.HasPrefix(line, "-") {
+			replies = append(replies, line)
+			if line == "+PONG" || line == "*-1" || strings.HasPrefix(line, "-") {
 				return strings.Join(replies, " "), line == "+PONG"
 			}
 		}

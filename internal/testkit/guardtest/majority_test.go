@@ -218,7 +218,8 @@ func (d *dialogue) succeed(step string) {
 		answer, ok = d.step(step).send()
 	}
 	answer = strings.ReplaceAll(answer, "ProducerID:-1", "") // a field that the version lacks
-	if d.answers = answer + d.answers; !ok {
+	d.answers = answer + d.answers
+	if !ok {
 		d.t.Errorf("with a majority, %s: %.400q", step, answer)
 	}
 }
@@ -273,7 +274,8 @@ func TestNoConfirmationWhenCutOff(t *testing.T) {
 	var requests []func() pending
 	for _, row := range slices.Concat(confirmations, noOps) {
 		d := c.prepare(row)
-		if d.succeed(d.last); row != registerSchema {
+		d.succeed(d.last)
+		if row != registerSchema {
 			requests = append(requests, d.again)
 		}
 		d = c.prepare(row)

@@ -84,7 +84,8 @@ func play(t *testing.T, rounds []round) (refused map[*modelRequest]bool) {
 			refused[q] = q.refusal.MatchString(answer)
 			allowed := q.allowed(m, q.user) && (q.sns.name == "" || !m.ruled(q.user, true, q.sns))
 			if refused[q] == allowed && !(allowed && m.frozenMayRefuse(q.exchanges)) {
-				t.Errorf("%s: %s via %s: the model allows it: %t; the answer is %.300q\npermissions %q\nrules %q", q.user, q.what, q.via, allowed, answer, m.permissions, m.rules)
+				t.Errorf("%s: %s via %s: the model allows it: %t; the answer is %.300q\npermissions %q\nrules %q",
+					q.user, q.what, q.via, allowed, answer, m.permissions, m.rules)
 			}
 		}
 	}

@@ -48,11 +48,21 @@ var (
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func viaAMQP(frames []byte) sent {
-	return sent{via: "AMQP", protocol: &amqpProtocol, refusal: amqpRefused, bytes: func(string) []byte { return slices.Concat(frames, amqpEnd) }}
+	return sent{
+		via:      "AMQP",
+		protocol: &amqpProtocol,
+		refusal:  amqpRefused,
+		bytes:    func(string) []byte { return slices.Concat(frames, amqpEnd) },
+	}
 }
 
 func viaSTOMP(frame string) sent {
-	return sent{via: "STOMP", protocol: &stompProtocol, refusal: stompProtocol.refusal, bytes: func(string) []byte { return stompRequest(frame) }}
+	return sent{
+		via:      "STOMP",
+		protocol: &stompProtocol,
+		refusal:  stompProtocol.refusal,
+		bytes:    func(string) []byte { return stompRequest(frame) },
+	}
 }
 
 func viaAMQP10(request []byte) sent {
@@ -76,17 +86,28 @@ func viaAWS(service, operation, format string, args ...any) sent {
 }
 
 func viaSNS(operation string, op access.Operation, name, queue string) sent {
-	s := viaAWS("sns", operation, `{"Name":%q,"TopicArn":%q,"Message":"m","Protocol":"sqs","Endpoint":%q}`, name, strings.TrimSuffix(topicARN, topic)+name, sqsARN(queue))
+	s := viaAWS("sns", operation, `{"Name":%q,"TopicArn":%q,"Message":"m","Protocol":"sqs","Endpoint":%q}`,
+		name, strings.TrimSuffix(topicARN, topic)+name, sqsARN(queue))
 	s.refusal, s.sns = snsRefused, need{op, access.Topic, name}
 	return s
 }
 
 func viaRedis(command string) sent {
-	return sent{via: "Redis", protocol: &redisProtocol, refusal: redisProtocol.refusal, bytes: func(string) []byte { return redisCommand(command) }}
+	return sent{
+		via:      "Redis",
+		protocol: &redisProtocol,
+		refusal:  redisProtocol.refusal,
+		bytes:    func(string) []byte { return redisCommand(command) },
+	}
 }
 
 func viaKafka(request kmsg.Request) sent {
-	return sent{via: "Kafka", protocol: &kafkaProtocol, refusal: kafkaProtocol.refusal, bytes: func(string) []byte { return kafkaFrame(request) }}
+	return sent{
+		via:      "Kafka",
+		protocol: &kafkaProtocol,
+		refusal:  kafkaProtocol.refusal,
+		bytes:    func(string) []byte { return kafkaFrame(request) },
+	}
 }
 
 // argumentsOf returns pairs of a name and a text as AMQP's table and as JSON.
@@ -120,23 +141,30 @@ func declareExchange(r *rand.Rand, q, x, _ string) modelRequest {
 	const body = `{"type":"fanout","durable":true}`
 	return needing("declare", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDeclare{Exchange: []byte(x), Type: []byte("fanout"), Durable: true})),
 		viaAMQP10(amqp10Manage("PUT /exchanges/"+x, nil, "type", "fanout")),
-		viaHTTP("PUT /api/exchanges/%2F/"+x, body), viaHTTP("PUT /v1/exchanges/"+x, body), viaHTTP("POST /new-exchange", "type=fanout&name=%s", x),
+		viaHTTP("PUT /api/exchanges/%2F/"+x, body), viaHTTP("PUT /v1/exchanges/"+x, body),
+		viaHTTP("POST /new-exchange", "type=fanout&name=%s", x),
 		viaSNS("CreateTopic", access.OpCreate, x, q)), need{access.OpCreate, access.Exchange, x})
 }
 
 func declareAlternate(r *rand.Rand, _, x, y string) modelRequest {
 	const body = `{"type":"fanout","durable":true,"arguments":%s}`
 	table, arguments := argumentsOf("alternate-exchange", y)
-	return needing("declare", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDeclare{Exchange: []byte(x), Type: []byte("fanout"), Durable: true, Arguments: table})),
+	return needing("declare", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDeclare{
+		Exchange:  []byte(x),
+		Type:      []byte("fanout"),
+		Durable:   true,
+		Arguments: table,
+	})),
 		viaAMQP10(amqp10Manage("PUT /exchanges/"+x, table, "type", "fanout")),
 		viaHTTP("PUT /api/exchanges/%2F/"+x, body, arguments), viaHTTP("PUT /v1/exchanges/"+x, body, arguments)),
 		need{access.OpCreate, access.Exchange, x}, need{access.OpRead, access.Exchange, x}, need{access.OpWrite, access.Exchange, y})
 }
 
 func deleteExchange(r *rand.Rand, q, x, _ string) modelRequest {
-	return needing("delete", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDelete{Exchange: []byte(x)})), viaHTTP("DELETE /api/exchanges/%2F/"+x, ""),
-		viaAMQP10(amqp10Manage("DELETE /exchanges/"+x, nil)),
-		viaHTTP("DELETE /v1/exchanges/"+x, ""), viaHTTP("POST /delete-exchange", "name=%s", x), viaSNS("DeleteTopic", access.OpDelete, x, q)),
+	return needing("delete",
+		pick(r, viaAMQP(amqpMethods(&wire.ExchangeDelete{Exchange: []byte(x)})), viaHTTP("DELETE /api/exchanges/%2F/"+x, ""),
+			viaAMQP10(amqp10Manage("DELETE /exchanges/"+x, nil)),
+			viaHTTP("DELETE /v1/exchanges/"+x, ""), viaHTTP("POST /delete-exchange", "name=%s", x), viaSNS("DeleteTopic", access.OpDelete, x, q)),
 		need{access.OpDelete, access.Exchange, x})
 }
 
@@ -151,9 +179,14 @@ func declareQueue(r *rand.Rand, q, x, _ string) modelRequest {
 	s := pick(r, viaAMQP(amqpMethods(&wire.QueueDeclare{Queue: []byte(q), Durable: true, Arguments: table})),
 		viaAMQP10(amqp10Manage("PUT /queues/"+q, table)),
 		viaHTTP("PUT /api/queues/%2F/"+q, body, arguments), viaHTTP("PUT /v1/queues/"+q, body, arguments))
-	return modelRequest{sent: s, what: fmt.Sprintf("declare %s %s", q, arguments), exchanges: []string{x}, allowed: func(m *model, user string) bool {
-		return m.may(user, need{access.OpCreate, access.Topic, q}) && m.mayRoute(user, access.Topic, q, x, keys...)
-	}}
+	return modelRequest{
+		sent:      s,
+		what:      fmt.Sprintf("declare %s %s", q, arguments),
+		exchanges: []string{x},
+		allowed: func(m *model, user string) bool {
+			return m.may(user, need{access.OpCreate, access.Topic, q}) && m.mayRoute(user, access.Topic, q, x, keys...)
+		},
+	}
 }
 
 func deleteQueue(r *rand.Rand, q, _, _ string) modelRequest {
@@ -174,7 +207,8 @@ func bindQueue(r *rand.Rand, q, x, _ string) modelRequest {
 func bindExchange(r *rand.Rand, _, x, y string) modelRequest {
 	return needing("bind", pick(r, viaAMQP(amqpMethods(&wire.ExchangeBind{Source: []byte(x), Destination: []byte(y)})),
 		viaAMQP10(amqp10Manage("POST /bindings", nil, "source", x, "destination_exchange", y)),
-		viaHTTP("POST /api/bindings/%2F/e/"+x+"/e/"+y, "{}"), viaHTTP("POST /v1/bindings", `{"source":%q,"destination":%q,"destinationType":"exchange"}`, x, y),
+		viaHTTP("POST /api/bindings/%2F/e/"+x+"/e/"+y, "{}"),
+		viaHTTP("POST /v1/bindings", `{"source":%q,"destination":%q,"destinationType":"exchange"}`, x, y),
 		viaHTTP("POST /bind", "name=%s&queue=%s&kind=exchange", x, y)),
 		need{access.OpRead, access.Exchange, x}, need{access.OpWrite, access.Exchange, y})
 }
@@ -190,28 +224,41 @@ func publishToExchange(r *rand.Rand, q, x, _ string) modelRequest {
 
 func publishToQueues(r *rand.Rand, q, _, _ string) modelRequest {
 	other := pick(r, q, pick(r, modelQueues...))
-	s := pick(r, viaAMQP(amqpPublish("", q, pick(r, "CC", "BCC"), other)), viaAMQP10(amqp10Publish("", nil, amqp10CC(other), amqp10To("/queues/"+q))),
+	s := pick(r, viaAMQP(amqpPublish("", q, pick(r, "CC", "BCC"), other)),
+		viaAMQP10(amqp10Publish("", nil, amqp10CC(other), amqp10To("/queues/"+q))),
 		viaHTTP("POST /api/exchanges/%2F/amq.default/publish", apiMessage, other, q))
-	return modelRequest{sent: s, what: "publish to " + q + " and " + other, allowed: func(m *model, user string) bool { return m.mayPublish(user, "", q, other) }}
+	return modelRequest{
+		sent:    s,
+		what:    "publish to " + q + " and " + other,
+		allowed: func(m *model, user string) bool { return m.mayPublish(user, "", q, other) },
+	}
 }
 
 func writeQueue(r *rand.Rand, q, _, _ string) modelRequest {
-	produce := &kmsg.ProduceRequest{Version: 7, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: q, Partitions: make([]kmsg.ProduceRequestTopicPartition, 1)}}}
-	return needing("write", pick(r, viaKafka(produce), viaRedis("XADD "+q+" NOMKSTREAM * a b"), viaAWS("sqs", "SendMessage", `{"QueueUrl":%q,"MessageBody":"m"}`, q)),
+	produce := &kmsg.ProduceRequest{
+		Version: 7,
+		Acks:    1,
+		Topics:  []kmsg.ProduceRequestTopic{{Topic: q, Partitions: make([]kmsg.ProduceRequestTopicPartition, 1)}},
+	}
+	return needing("write", pick(r, viaKafka(produce), viaRedis("XADD "+q+" NOMKSTREAM * a b"),
+		viaAWS("sqs", "SendMessage", `{"QueueUrl":%q,"MessageBody":"m"}`, q)),
 		need{access.OpWrite, access.Topic, q})
 }
 
 func readQueue(r *rand.Rand, q, _, _ string) modelRequest {
-	return needing("read", pick(r, viaAMQP(amqpMethods(&wire.QueuePurge{Queue: []byte(q)})), viaHTTP("DELETE /api/queues/%2F/"+q+"/contents", ""),
-		viaAMQP10(amqp10Manage("DELETE /queues/"+q+"/messages", nil)),
-		viaHTTP("POST /purge", "name=%s", q), viaRedis("XRANGE "+q+" - +"), viaAWS("sqs", "ReceiveMessage", `{"QueueUrl":%q,"WaitTimeSeconds":0}`, q)),
+	return needing("read",
+		pick(r, viaAMQP(amqpMethods(&wire.QueuePurge{Queue: []byte(q)})), viaHTTP("DELETE /api/queues/%2F/"+q+"/contents", ""),
+			viaAMQP10(amqp10Manage("DELETE /queues/"+q+"/messages", nil)),
+			viaHTTP("POST /purge", "name=%s", q), viaRedis("XRANGE "+q+" - +"),
+			viaAWS("sqs", "ReceiveMessage", `{"QueueUrl":%q,"WaitTimeSeconds":0}`, q)),
 		need{access.OpRead, access.Topic, q})
 }
 
 // setPolicy matches a name that no request uses, since the frozen protections refuse to create what a policy would route.
 func setPolicy(r *rand.Rand, q, x, y string) modelRequest {
 	name := pick(r, q, x) + "0"
-	s := viaHTTP(fmt.Sprint("PUT /api/policies/%2F/p", r.Uint64()), `{"pattern":"^%s$","definition":{%q:%q}}`, name, pick(r, "alternate-exchange", "dead-letter-exchange"), y)
+	s := viaHTTP(fmt.Sprint("PUT /api/policies/%2F/p", r.Uint64()), `{"pattern":"^%s$","definition":{%q:%q}}`,
+		name, pick(r, "alternate-exchange", "dead-letter-exchange"), y)
 	return modelRequest{sent: s, what: "policy from " + name + " to " + y, exchanges: []string{y}, allowed: func(m *model, user string) bool {
 		return m.maySetPolicy(user, name, y)
 	}}
@@ -221,7 +268,12 @@ func setShovel(r *rand.Rand, q, x, _ string) modelRequest {
 	const body = `{"value":{"src-uri":"amqp://","dest-uri":"amqp://","polylog-paused":true,"src-predeclared":true,"src-queue":%q,"dest-exchange":%q,"dest-exchange-key":%q}}`
 	x, key := pick(r, x, ""), pick(r, modelQueues...)
 	s := viaHTTP(fmt.Sprint("PUT /api/parameters/shovel/%2F/s", r.Uint64()), body, q, x, key)
-	return modelRequest{sent: s, what: fmt.Sprintf("shovel from %s to %q with %s", q, x, key), exchanges: []string{x}, allowed: func(m *model, user string) bool {
-		return m.mayRoute(user, access.Topic, q, x, key)
-	}}
+	return modelRequest{
+		sent:      s,
+		what:      fmt.Sprintf("shovel from %s to %q with %s", q, x, key),
+		exchanges: []string{x},
+		allowed: func(m *model, user string) bool {
+			return m.mayRoute(user, access.Topic, q, x, key)
+		},
+	}
 }

@@ -29,7 +29,8 @@ func (n *node) grantMQTT(user string, r mqttRights) {
 		n.define("PUT /v1/users/"+user, `{"password":%q}`, password)
 	}
 	n.define("PUT /v1/users/"+user+"/permission", `{"configure":%q,"write":%q,"read":%q}`, r.configure, r.write, r.read)
-	n.acknowledged(n.askHTTP("PUT /api/topic-permissions/%2F/"+user, fmt.Sprintf(`{"exchange":"amq.topic","write":%q,"read":%[1]q}`, r.topics))[:3], "20")
+	n.acknowledged(n.askHTTP("PUT /api/topic-permissions/%2F/"+user,
+		fmt.Sprintf(`{"exchange":"amq.topic","write":%q,"read":%[1]q}`, r.topics))[:3], "20")
 }
 
 // wantMQTT sends a packet, which may be nil, and checks how the next answer starts.
@@ -92,13 +93,17 @@ func TestMQTTSubscriptionsNeedEveryRight(t *testing.T) {
 
 func TestMQTTPublishersLoseTheirRights(t *testing.T) {
 	n := start(t)
-	for user, rights := range map[string]mqttRights{"no-exchange": {anything, onlyQueues, anything, anything}, "no-topic": {anything, anything, anything, "^other$"}} {
+	for user, rights := range map[string]mqttRights{
+		"no-exchange": {anything, onlyQueues, anything, anything},
+		"no-topic":    {anything, anything, anything, "^other$"},
+	} {
 		n.grantMQTT(user, allMQTTRights)
 		c := n.connect(&mqttProtocol, user)
 		n.wantMQTT(user, c, mqttPublish(user, "kept", true), "PUBACK 0x10")
 		n.grantMQTT(user, rights)
 		for _, packet := range [][]byte{mqttPublish(user, "m", false), mqttPublish(user, "m", true), mqttPublish(user, "", true)} {
-			if n.wantMQTT(user, c, packet, "PUBACK 0x87"); n.retainedOn(user) != "kept" {
+			n.wantMQTT(user, c, packet, "PUBACK 0x87")
+			if n.retainedOn(user) != "kept" {
 				t.Errorf("%s has changed the retained message", user)
 			}
 		}
@@ -139,7 +144,12 @@ func TestMQTTWillsNeedTheRightWhenTheyAreDue(t *testing.T) {
 			n.grantMQTT(user, mqttRights{anything, anything, anything, "^{client_id}$"})
 			m := mqttSession(user, user)
 			m.HasWill = true
-			m.Will = wire.Publish{Topic: m.ClientID, Payload: []byte("lost"), Retain: true, Properties: wire.Properties(nil).AppendNumber(wire.WillDelay, delay)}
+			m.Will = wire.Publish{
+				Topic:      m.ClientID,
+				Payload:    []byte("lost"),
+				Retain:     true,
+				Properties: wire.Properties(nil).AppendNumber(wire.WillDelay, delay),
+			}
 			if c := n.openMQTT(m); delay > 0 {
 				mqttAsk(c, (&wire.Control{Reason: wire.Unspecified}).Append(nil, wire.TypeDisconnect, wire.V5))
 			}
@@ -229,7 +239,8 @@ func TestCleanStartSparesTopicsAndStreams(t *testing.T) {
 	n.createTopic(log, 1)
 	n.define("PUT /v1/queues/"+stream, `{"durable":true,"arguments":{"x-queue-type":"stream"}}`)
 	m.CleanStart = true
-	if n.openMQTT(m); n.Broker().Metadata.Topic(log) == nil || n.Broker().Metadata.Topic(stream) == nil {
+	n.openMQTT(m)
+	if n.Broker().Metadata.Topic(log) == nil || n.Broker().Metadata.Topic(stream) == nil {
 		t.Error("an object that is only named like a session's queue was deleted")
 	}
 }

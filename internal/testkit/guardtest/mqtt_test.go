@@ -51,7 +51,8 @@ func mqttSession(user, id string) *wire.Connect {
 // mqttLogIn resumes the session that is named like the user. Users with several connections get new sessions.
 func mqttLogIn(c net.Conn, user, password string) string {
 	m := mqttSession(user, user)
-	if m.Password = []byte(password); user == root || user == "guest" {
+	m.Password = []byte(password)
+	if user == root || user == "guest" {
 		m.ClientID = nil
 	}
 	return mqttAsk(c, mqttpackets.Connect(m))
@@ -108,7 +109,8 @@ func mqttOperations(*node, string) (all []operation) {
 	}
 	for variant, m := range map[string]wire.Publish{"": {QoS: 1, ID: 1}, ", retained": {QoS: 1, ID: 1, Retain: true}, ", QoS 0": {}} {
 		add("PUBLISH"+variant, func(topic string, p wire.Properties) []byte {
-			if m.Topic, m.Properties = []byte(topic), p; m.QoS == 0 {
+			m.Topic, m.Properties = []byte(topic), p
+			if m.QoS == 0 {
 				return append(m.Append(nil, wire.V5), mqttPing...)
 			}
 			return m.Append(nil, wire.V5)

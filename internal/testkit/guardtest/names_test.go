@@ -96,7 +96,15 @@ func (n *node) write(o named) {
 }
 
 func topicRule(user, name string, deny bool) access.Rule {
-	return access.Rule{Principal: user, Type: access.Topic, Matching: access.Literal, Name: name, Operation: access.OpAll, Deny: deny, Host: access.Any}
+	return access.Rule{
+		Principal: user,
+		Type:      access.Topic,
+		Matching:  access.Literal,
+		Name:      name,
+		Operation: access.OpAll,
+		Deny:      deny,
+		Host:      access.Any,
+	}
 }
 
 // addUser creates a user with an access key, who may use the management API, groups and
@@ -153,7 +161,8 @@ func TestEveryNameOfAnObject(t *testing.T) {
 					}
 				}
 			}
-			if t.Logf("%d requests depend on the rule", guarded); guarded == 0 {
+			t.Logf("%d requests depend on the rule", guarded)
+			if guarded == 0 {
 				t.Error("the generated requests do not name the objects")
 			}
 		})
@@ -201,7 +210,8 @@ func (w *nameWalk) refusals(name string, deny bool) map[string]int {
 			w.t.Errorf("%s on %s passes a denial on %s: %.300q\nbefore %s\nafter  %s", op.name, w.target, name, answer, before, after)
 		}
 		// Each Redis command is sent with many argument lists, some of which name other keys.
-		if counts[op.name] = strings.Count(answer, "-NOPERM "); w.p != &redisProtocol && w.p.refusal.MatchString(answer) {
+		counts[op.name] = strings.Count(answer, "-NOPERM ")
+		if w.p != &redisProtocol && w.p.refusal.MatchString(answer) {
 			counts[op.name] = 1
 		}
 		if w.recreate() {
@@ -229,5 +239,6 @@ func (w *nameWalk) contents() string {
 		return "deleted"
 	}
 	p := t.Partitions[0]
-	return fmt.Sprint(t.UUID, t.Config, string(t.ProtocolAttributes), len(t.Partitions), p.Replica().LogStartOffset(), p.Replica().HighWatermark())
+	return fmt.Sprint(t.UUID, t.Config, string(t.ProtocolAttributes),
+		len(t.Partitions), p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 }

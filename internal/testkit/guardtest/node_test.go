@@ -114,7 +114,8 @@ func (n *node) restore() {
 func (n *node) createTopic(name string, partitions int32) {
 	n.t.Helper()
 	n.await(func(done func(error)) {
-		n.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		n.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}},
+			false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 

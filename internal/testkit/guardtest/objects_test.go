@@ -93,7 +93,8 @@ func kinesisWith(shards int) func(*node, string) {
 func (k *objectKind) newObject(n *node, suffix string) (name string) {
 	n.t.Helper()
 	name = k.name + "-" + suffix
-	if k.create(n, name); n.Broker().Metadata.TopicOf("", name) == nil {
+	k.create(n, name)
+	if n.Broker().Metadata.TopicOf("", name) == nil {
 		n.t.Fatalf("%s was not created", name)
 	}
 	return name
@@ -113,7 +114,10 @@ func batchWith(n *node, r record.Record) []byte {
 func (n *node) seed(name string, r record.Record) {
 	n.t.Helper()
 	done := make(chan error, 1)
-	n.Broker().Metadata.TopicOf("", name).Partitions[0].Append(&shard.Append{Batch: batchWith(n, r), Done: func(a *shard.Append) { done <- a.Err }})
+	n.Broker().Metadata.TopicOf("", name).Partitions[0].Append(&shard.Append{
+		Batch: batchWith(n, r),
+		Done:  func(a *shard.Append) { done <- a.Err },
+	})
 	if err := <-done; err != nil {
 		n.t.Fatal(err)
 	}
@@ -132,7 +136,8 @@ func (n *node) recordsIn(name string) (count int) {
 		p.Replica().Ends(func(ends shard.Ends, _ error) { answer <- ends }) // empty for a deleted partition
 		ends := <-answer
 		var res shard.Result
-		if p.Replica().Read(&res, ends.LogStartOffset, ends.High, 8<<20, true) == nil { // the read fails while the partition is trimmed or deleted
+		// The read fails while the partition is trimmed or deleted.
+		if p.Replica().Read(&res, ends.LogStartOffset, ends.High, 8<<20, true) == nil {
 			_ = res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error { count += int(h.Count); return nil })
 		}
 		res.Release()
@@ -195,7 +200,8 @@ var awsServices = map[string]*aws.Service{
 // askAWS sends an AWS request. The operation is given as service:Name.
 func (n *node) askAWS(operation, format string, args ...any) string {
 	service, name, _ := strings.Cut(operation, ":")
-	return n.ask(&awsProtocol, n.connect(&awsProtocol, ""), awsRequest(awsServices[service], name, fmt.Sprintf(format, args...), root, password))
+	return n.ask(&awsProtocol, n.connect(&awsProtocol, ""),
+		awsRequest(awsServices[service], name, fmt.Sprintf(format, args...), root, password))
 }
 
 func (n *node) askHTTP(route, body string) string {

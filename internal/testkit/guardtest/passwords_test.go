@@ -94,7 +94,8 @@ func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
 	if err := errors.Join(<-answers, <-answers); err != nil {
 		t.Fatal(err)
 	}
-	if !b.Metadata.Authenticate("ann", mechanisms[0].String(), false) || !b.Metadata.Authenticate("ann", mechanisms[1].String(), false) || b.Metadata.Authenticate("ann", password, false) {
+	if !b.Metadata.Authenticate("ann", mechanisms[0].String(), false) ||
+		!b.Metadata.Authenticate("ann", mechanisms[1].String(), false) || b.Metadata.Authenticate("ann", password, false) {
 		t.Error("a credential is lost, or the old password is valid")
 	}
 	n.define("PUT /v1/users/ann", `{"password":%q}`, password)

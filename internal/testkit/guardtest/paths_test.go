@@ -132,7 +132,8 @@ func (w *network) addExchange(i int, name string) {
 	}
 	w.define("PUT /v1/exchanges/"+name, `{"type":"fanout","durable":true}`)
 	for _, to := range slices.Compact([]string{w.later(i, "xqt"), w.later(i, "xqt")}) {
-		w.define("POST /v1/bindings", `{"source":%q,"destination":%q,"destinationType":%q}`, name, to, strings.Replace(kindOf(to), "topic", "queue", 1))
+		w.define("POST /v1/bindings", `{"source":%q,"destination":%q,"destinationType":%q}`,
+			name, to, strings.Replace(kindOf(to), "topic", "queue", 1))
 		w.link("binding", name, to)
 	}
 }
@@ -192,7 +193,8 @@ func (w *network) inject(user string) (origins []string) {
 		mark := user + " " + name
 		accepted := kindOf(name) == "exchange" && w.publishAs(user, name, "", "", mark)
 		if kindOf(name) == "topic" {
-			accepted = strings.HasPrefix(w.as(user, "POST /v1/queues/"+name+"/messages", mark), "200") || w.publishAs(user, "amq.default", name, "", mark)
+			accepted = strings.HasPrefix(w.as(user, "POST /v1/queues/"+name+"/messages", mark), "200") ||
+				w.publishAs(user, "amq.default", name, "", mark)
 		}
 		if accepted {
 			origins = append(origins, name)
@@ -213,7 +215,8 @@ func (w *network) wantListed(found *apitypes.Access, direction, origin, end stri
 		for _, r := range p.Routes {
 			listed[[2]string{r.From.Name, r.To.Name}] = true
 		}
-		whole = whole || len(p.Routes) == 0 && origin == end || len(p.Routes) > 0 && p.Routes[0].From.Name == origin && p.Routes[len(p.Routes)-1].To.Name == end
+		whole = whole || len(p.Routes) == 0 && origin == end ||
+			len(p.Routes) > 0 && p.Routes[0].From.Name == origin && p.Routes[len(p.Routes)-1].To.Name == end
 	}
 	if !whole {
 		w.t.Errorf("a message went from %s to %s, but no such %s path is listed: %+v", origin, end, direction, found)
@@ -328,7 +331,8 @@ func TestGrantsArePaths(t *testing.T) {
 		"read as a policymaker", "read as a policymaker, through tracing, from the exchange amq.rabbitmq.trace")
 	n.define("POST /v1/rules", `[{"principal":"*","permission":"deny","operation":"all","resource":"topic","name":%q}]`, queue)
 	n.wantPaths("publisher", "topic", queue, "denied")
-	n.wantPaths("admin", "topic", queue, "denied", "write as an administrator, who can change any right", "read as an administrator, who can change any right")
+	n.wantPaths("admin", "topic", queue, "denied", "write as an administrator, who can change any right",
+		"read as an administrator, who can change any right")
 
 	// A right counts if the user has it from any address, under any name, or for one partition.
 	n.define("PUT /v1/streams/acct:pay", `{"type":"redis"}`)
@@ -348,7 +352,8 @@ func TestKafkaWithoutRulesIsARight(t *testing.T) {
 		t.Errorf("without rules: %+v", found)
 	}
 	n.define("POST /v1/rules", `[{"principal":%q,"operation":"read","resource":"topic","name":%q}]`, root, topic)
-	n.wantPaths(powerless, "topic", topic, "none", "write as an administrator, who can change any right", "read as an administrator, who can change any right")
+	n.wantPaths(powerless, "topic", topic, "none", "write as an administrator, who can change any right",
+		"read as an administrator, who can change any right")
 }
 
 func TestPathsInWords(t *testing.T) {
@@ -361,20 +366,23 @@ func TestPathsInWords(t *testing.T) {
 		n.define("PUT /v1/exchanges/"+name, `{"type":"fanout","durable":true}`)
 	}
 	n.define("POST /v1/bindings", `{"source":"events","destination":"secrets"}`)
-	n.wantHTTP(true, root, "PUT /api/parameters/shovel/%2F/copy", `{"value":{"src-uri":"amqp://","src-queue":"secrets","dest-uri":"amqp://","dest-queue":"archive"}}`)
+	n.wantHTTP(true, root, "PUT /api/parameters/shovel/%2F/copy",
+		`{"value":{"src-uri":"amqp://","src-queue":"secrets","dest-uri":"amqp://","dest-queue":"archive"}}`)
 	const deny = `[{"principal":"app","permission":"deny","operation":"%s","resource":"topic","pattern":"prefixed","name":"sec"}]`
 	n.define("POST /v1/rules", deny, "all")
 	n.wantPaths("app", "topic", "secrets", "denied", "write through the exchange events, which is bound to it",
 		"read through the shovel copy, from the queue archive")
 	var findings apitypes.Findings
-	if n.decode(n.as(root, "POST /v1/rules/check", fmt.Sprintf(deny, "write")), &findings); len(findings.Found) != 1 || len(findings.Found[0].Paths) != 1 {
+	n.decode(n.as(root, "POST /v1/rules/check", fmt.Sprintf(deny, "write")), &findings)
+	if len(findings.Found) != 1 || len(findings.Found[0].Paths) != 1 {
 		t.Errorf("the findings for a denial of writes: %+v", findings)
 	}
 
 	// The message's header CC does not take it off the listed path.
 	n.publishAs("app", "events", "", `"CC":["late"]`, "copied")
 	n.eventually("the shovel has moved the message", func() bool { return len(n.marksIn("app", "archive")) > 0 })
-	if n.wantPaths("app", "topic", "late", "none"); len(n.marksIn(root, "late")) > 0 {
+	n.wantPaths("app", "topic", "late", "none")
+	if len(n.marksIn(root, "late")) > 0 {
 		t.Error("the shovel has copied a message to the queue of its header CC")
 	}
 

@@ -154,7 +154,8 @@ func TestAKafkaBatchFitsWholeOrIsRefused(t *testing.T) {
 	for name, limit := range map[string]string{"count": `"x-max-length":5`, "bytes": `"x-max-length-bytes":50`} {
 		n.define("PUT /v1/queues/"+name, `{"durable":true,"arguments":{%s,"x-overflow":"reject-publish"}}`, limit)
 		for i, step := range []struct{ records, stored int }{{6, 0}, {3, 3}, {3, 3}, {2, 5}, {1, 5}} {
-			if n.produce(name, batchOf(step.records)); n.recordsIn(name) != step.stored {
+			n.produce(name, batchOf(step.records))
+			if n.recordsIn(name) != step.stored {
 				t.Errorf("%s, batch %d: %d records are stored, want %d", name, i, n.recordsIn(name), step.stored)
 			}
 		}
@@ -199,7 +200,8 @@ func TestDropHeadOnATopicCountsBodies(t *testing.T) {
 		ready := func() int64 { return n.Broker().Queue("", topic).Stats().Ready }
 		n.until("the head is dropped", func() bool { return ready() <= 5 })
 		n.produce(topic, batchOf(2))
-		if n.until("the head is dropped again", func() bool { return ready() <= 5 }); ready() != 5 {
+		n.until("the head is dropped again", func() bool { return ready() <= 5 })
+		if ready() != 5 {
 			t.Errorf("with %d older records: %d messages are left, want 5", before, ready())
 		}
 	}

@@ -83,7 +83,8 @@ func (s *queueScript) run(step string) {
 		s.until(step, func() bool { return fmt.Sprint(q.Stats().Ready) == rest })
 	case "receive":
 		var bodies []string
-		for _, m := range sqsBodies.FindAllStringSubmatch(s.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q,"MaxNumberOfMessages":10}`, s.name), -1) {
+		for _, m := range sqsBodies.FindAllStringSubmatch(s.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q,"MaxNumberOfMessages":10}`,
+			s.name), -1) {
 			bodies = append(bodies, m[1])
 		}
 		answer, want = fmt.Sprint(bodies), "["+rest+"]"
@@ -120,7 +121,12 @@ func TestTransactionsInQueues(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := &queueScript{node: start(t), name: name}
 			s.define("PUT /v1/queues/"+name, `{"durable":true,"arguments":{%s}}`, c.arguments)
-			answer := s.coordinate(&kmsg.InitProducerIDRequest{TransactionalID: &name, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1})
+			answer := s.coordinate(&kmsg.InitProducerIDRequest{
+				TransactionalID:          &name,
+				TransactionTimeoutMillis: 600_000,
+				ProducerID:               -1,
+				ProducerEpoch:            -1,
+			})
 			_, id, _ := strings.Cut(answer, "ProducerID:")
 			if _, err := fmt.Sscan(id, &s.producer); err != nil {
 				t.Fatal(answer, err)

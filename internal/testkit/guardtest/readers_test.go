@@ -133,7 +133,11 @@ func waitInFetch(version int16) func(*node, net.Conn, string, named) func() stri
 		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		part.PartitionMaxBytes = 1 << 20
 		req.Version, req.MaxWaitMillis, req.MinBytes = version, int32(patience.Milliseconds()), 1
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: o.kafka, TopicID: n.Broker().Metadata.Topic(o.kafka).UUID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+		req.Topics = []kmsg.FetchRequestTopic{{
+			Topic:      o.kafka,
+			TopicID:    n.Broker().Metadata.Topic(o.kafka).UUID,
+			Partitions: []kmsg.FetchRequestTopicPartition{part},
+		}}
 		return n.waitInKafka(c, user, req)
 	}
 }
@@ -148,7 +152,10 @@ func waitInShareFetch(n *node, c net.Conn, user string, o named) func() string {
 func (n *node) joinShareGroup(c net.Conn, user string, o named) *kmsg.ShareFetchRequest {
 	req := kmsg.NewPtrShareFetchRequest()
 	req.Version, req.GroupID, req.MemberID, req.MaxRecords, req.MaxBytes = 1, &user, &user, 10, 1<<20
-	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: n.Broker().Metadata.Topic(o.kafka).UUID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
+	req.Topics = []kmsg.ShareFetchRequestTopic{{
+		TopicID:    n.Broker().Metadata.Topic(o.kafka).UUID,
+		Partitions: []kmsg.ShareFetchRequestTopicPartition{{}},
+	}}
 	join := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: user, MemberID: user, SubscribedTopicNames: []string{o.kafka}}
 	for _, first := range []kmsg.Request{join, req} { // the first fetch fixes the start offset
 		_, _ = c.Write(kafkaFrame(first))

@@ -25,7 +25,8 @@ func TestCompactedTopicRefusesTrimming(t *testing.T) {
 	topicWith(1, "cleanup.policy", "compact,delete")(n, "both")
 	refusal := n.askRedis("XTRIM latest MAXLEN 0")
 	n.wantAnswers(
-		"XTRIM latest MAXLEN 0", "-ERR", "XADD latest MAXLEN 1 * key k value v", refusal, "XADD latest MINID ~ 1 * key k value v", refusal, "XLEN latest", ":0",
+		"XTRIM latest MAXLEN 0", "-ERR", "XADD latest MAXLEN 1 * key k value v", refusal,
+		"XADD latest MINID ~ 1 * key k value v", refusal, "XLEN latest", ":0",
 		"XADD both * key a value v", "$", "XADD both MAXLEN 1 * key b value v", "$", "XLEN both", ":1",
 	)
 }

@@ -130,7 +130,8 @@ func (n *node) readUntil(c net.Conn, text string) {
 	n.t.Helper()
 	for got := ""; !strings.Contains(got, text); {
 		more := readSome(c)
-		if got += more; more == "" {
+		got += more
+		if more == "" {
 			n.t.Fatalf("no %q in %.400q", text, got)
 		}
 	}

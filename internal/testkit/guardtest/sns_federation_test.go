@@ -32,7 +32,8 @@ func (n *node) takeOne(queue string) (answer string) {
 
 // AMQP drops these attributes' names, or gives them a meaning of its own.
 func TestALinkKeepsTheAttributesOfAnSNSMessage(t *testing.T) {
-	n := startFederated(t, fmt.Sprintf(`"x-sns-RawMessageDelivery":"false","x-sns-FilterPolicy":%q`, `{"timestamp":[5],"CC":["x"],"key":["5"]}`))
+	n := startFederated(t, fmt.Sprintf(`"x-sns-RawMessageDelivery":"false","x-sns-FilterPolicy":%q`,
+		`{"timestamp":[5],"CC":["x"],"key":["5"]}`))
 	answer := n.publishUpstream(`"Message":"m","Subject":"greeting","MessageAttributes":{"timestamp":{"DataType":"Number","StringValue":"5"},
 		"CC":{"DataType":"String.Array","StringValue":"[\"x\"]"},"key":{"DataType":"String","StringValue":"5"},
 		"` + strings.Repeat("n", 256) + `":{"DataType":"String","StringValue":"long"}}`)
@@ -88,7 +89,8 @@ func TestALinkResumesWhenASubscriberAcceptsTheMessage(t *testing.T) {
 func TestPublishRefusesAttributesThatALinkCannotCarry(t *testing.T) {
 	n := startFederated(t, "")
 	for size, want := range map[int]string{135_000: "federation link carries at most", 122_000: "MessageId"} {
-		answer := n.publishUpstream(`"Message":"m","MessageAttributes":{"a":{"DataType":"String","StringValue":"` + strings.Repeat("x", size) + `"}}`)
+		answer := n.publishUpstream(`"Message":"m","MessageAttributes":{"a":{"DataType":"String","StringValue":"` +
+			strings.Repeat("x", size) + `"}}`)
 		if !strings.Contains(answer, want) {
 			t.Errorf("%d bytes: %s", size, answer)
 		}

@@ -18,7 +18,8 @@ func TestDenialsCoverSNSTopics(t *testing.T) {
 	n.askAWS("sns:CreateTopic", `{"Name":"open"}`)
 	n.askHTTP("PUT /api/exchanges/%2F/exchange", `{"type":"fanout","durable":true}`)
 	bySNS := func(operation, body string) bool {
-		return awsProtocol.refusal.MatchString(n.ask(&awsProtocol, n.connect(&awsProtocol, ""), awsRequest(awsServices["sns"], operation, body, "ann", password)))
+		return awsProtocol.refusal.MatchString(n.ask(&awsProtocol, n.connect(&awsProtocol, ""),
+			awsRequest(awsServices["sns"], operation, body, "ann", password)))
 	}
 	byConsole := func(route, form string) bool {
 		headers := basic("ann", password) + "Content-Type: application/x-www-form-urlencoded\r\n"
@@ -71,7 +72,11 @@ func TestSNSRefusesAnExchangeThatADenialDidNotProtect(t *testing.T) {
 	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"fanout","durable":true}`)
 	n.wantHTTP(true, "ann", "POST /api/bindings/%2F/e/denied/q/"+queue, `{}`)
 	const refusal = "does not protect it"
-	setTag := httpRequest("POST /alter-sns-topic", basic("ann", password)+"Content-Type: application/x-www-form-urlencoded\r\n", "name=denied&kind=tag&key=a&value=b")
+	setTag := httpRequest(
+		"POST /alter-sns-topic",
+		basic("ann", password)+"Content-Type: application/x-www-form-urlencoded\r\n",
+		"name=denied&kind=tag&key=a&value=b",
+	)
 	if answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""), setTag); !strings.Contains(answer, refusal) {
 		t.Errorf("the denied user sets a tag: %s", answer)
 	}
@@ -240,7 +245,10 @@ func TestAnImportBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) 
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"direct"}`)
-	for _, topic := range []string{`"sns_topics":[{"name":"denied"}]`, `"exchanges":[{"name":"denied","type":"fanout","arguments":{"x-sns-Region":"us-east-1"}}]`} {
+	for _, topic := range []string{
+		`"sns_topics":[{"name":"denied"}]`,
+		`"exchanges":[{"name":"denied","type":"fanout","arguments":{"x-sns-Region":"us-east-1"}}]`,
+	} {
 		answer := n.askHTTP("POST /api/definitions", `{`+topic+`,"bindings":[{"source":"amq.fanout","destination":"denied","destination_type":"exchange"}]}`)
 		if !strings.Contains(answer, "its SNS topic could not be imported") {
 			t.Errorf("%s: %s", topic, answer)

@@ -69,9 +69,14 @@ func sqlOperations(n *node, user string) (all []operation) {
 	}
 	for _, pattern := range n.promised("sql") {
 		route := wildcard.ReplaceAllString(pattern, "x")
-		op := operation{name: route, plain: httpRequest(route, login, "{}"), unfinished: []byte(route + " HTTP/1.1\r\n" + login), oversized: map[string][]byte{
-			"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),
-		}}
+		op := operation{
+			name:       route,
+			plain:      httpRequest(route, login, "{}"),
+			unfinished: []byte(route + " HTTP/1.1\r\n" + login),
+			oversized: map[string][]byte{
+				"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),
+			},
+		}
 		if strings.HasPrefix(route, "POST") {
 			op.unfinished = unfinished(httpRequest(route, login, "{"))
 			for what, body := range oversizedStatements(stream) {
@@ -120,7 +125,11 @@ func (n *node) insertRow(target string, r record.Record) bool {
 		row["k"] = string(r.Key)
 	}
 	text, _ := json.Marshal(row)
-	return n.acknowledged(n.askSQL("POST /inserts-stream", fmt.Sprintf("{\"target\":%q}\n%s", n.declare(target, "BYTES"), text)), `"status":"ok"`, sqlRefusals...)
+	return n.acknowledged(
+		n.askSQL("POST /inserts-stream", fmt.Sprintf("{\"target\":%q}\n%s", n.declare(target, "BYTES"), text)),
+		`"status":"ok"`,
+		sqlRefusals...,
+	)
 }
 
 // insertByQuery lets a persistent query copy the record from another topic.

@@ -60,8 +60,10 @@ func stompOperations(n *node, _ string) (all []operation) {
 	add := func(command, variant, destination string) {
 		rest := "|id:1|ack:client|prefetch-count:1|destination:" + destination
 		op := operation{
-			name: command + variant, plain: stompRequest(command + rest), unfinished: stompclient.Encode(command + rest + "|content-length:100000000||" + long[:5000]),
-			oversized: map[string][]byte{"headers": stompRequest(command + rest + strings.Repeat("|a:b", longList))},
+			name:       command + variant,
+			plain:      stompRequest(command + rest),
+			unfinished: stompclient.Encode(command + rest + "|content-length:100000000||" + long[:5000]),
+			oversized:  map[string][]byte{"headers": stompRequest(command + rest + strings.Repeat("|a:b", longList))},
 		}
 		for _, header := range []string{"destination", "id", "receipt", "transaction"} {
 			op.oversized[header] = stompRequest(command + "|" + header + ":" + long + rest)
@@ -97,8 +99,12 @@ func (n *node) unsubscribeDurably(name string) string {
 func (d *dialogue) stompStep(frames string) pending {
 	c := d.connect(&stompProtocol, "")
 	stompLogIn(c, "guest", "guest")
-	return pending{conn: c, request: stompclient.Encode(strings.Fields(frames + "|receipt:done")...), confirmed: func(c net.Conn) (string, bool) {
-		answer := stompAnswer(c, nil)
-		return answer, strings.Contains(answer, stompDone)
-	}}
+	return pending{
+		conn:    c,
+		request: stompclient.Encode(strings.Fields(frames + "|receipt:done")...),
+		confirmed: func(c net.Conn) (string, bool) {
+			answer := stompAnswer(c, nil)
+			return answer, strings.Contains(answer, stompDone)
+		},
+	}
 }

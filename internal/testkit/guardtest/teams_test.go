@@ -172,7 +172,8 @@ func startWithTeam(t *testing.T) (n *node, redrive string) {
 	n.eventually("the channel has a subscriber", func() bool { return len(n.Broker().PubSub.List()) > 0 })
 
 	messages := "[" + strings.Repeat(`{"value":"x"},`, 5000) + `{"value":"x"}]`
-	n.ask(&httpProtocol, n.connect(&httpProtocol, ""), httpRequest("POST /v1/queues/a-slow/messages", "Content-Type: application/json\r\n", messages))
+	n.ask(&httpProtocol, n.connect(&httpProtocol, ""),
+		httpRequest("POST /v1/queues/a-slow/messages", "Content-Type: application/json\r\n", messages))
 	o, err := ops.NewOperator(n.Server, access.Principal{Loopback: true}, "")
 	if err == nil {
 		_, err = o.StartOperation(t.Context(), "a-slow", &ops.OperationSpec{Redrive: apitypes.Redrive{To: "a-moved", Rate: 1}})
@@ -196,7 +197,8 @@ func TestRoutesNeedTheRightsOfTheirObjects(t *testing.T) {
 				continue
 			}
 			answer := n.as(u.name, route, r.body)
-			hides := (r.list || r.name == theRedrive) && !strings.Contains(answer, `"a-`) && strings.HasPrefix(answer, map[bool]string{true: "200", false: "404"}[r.list])
+			hides := (r.list || r.name == theRedrive) && !strings.Contains(answer, `"a-`) &&
+				strings.HasPrefix(answer, map[bool]string{true: "200", false: "404"}[r.list])
 			if !hides && !strings.HasPrefix(answer, "403") {
 				t.Errorf("%s is not refused to %s: %.300s", route, u.name, answer)
 			}

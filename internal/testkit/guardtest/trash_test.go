@@ -10,7 +10,12 @@ func TestTheTrashIsAudited(t *testing.T) {
 	n := start(t)
 	n.define("PUT /v1/topics/binned", "")
 	id := n.Broker().Metadata.Topic("binned").ID
-	for _, route := range []string{"DELETE /v1/topics/binned", "POST /v1/trash/%d/restore", "DELETE /v1/topics/binned", "DELETE /v1/trash/%d"} {
+	for _, route := range []string{
+		"DELETE /v1/topics/binned",
+		"POST /v1/trash/%d/restore",
+		"DELETE /v1/topics/binned",
+		"DELETE /v1/trash/%d",
+	} {
 		n.define(strings.Replace(route, "%d", fmt.Sprint(id), 1), "{}")
 	}
 	if log := n.auditLog(); strings.Count(log, fmt.Sprintf(`"target":"'binned' in vhost '/', id %d`, id)) != 2 {

@@ -32,7 +32,10 @@ type protocol struct {
 	extraByteCost int
 }
 
-var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &amqp10Protocol, &stompProtocol, &mqttProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol}
+var protocols = []*protocol{
+	&kafkaProtocol, &amqpProtocol, &amqp10Protocol, &stompProtocol, &mqttProtocol, &redisProtocol,
+	&awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol,
+}
 
 // operation is one row of a protocol's table.
 type operation struct {
@@ -62,7 +65,8 @@ func TestUserWithoutRights(t *testing.T) {
 				t.Errorf("%s %s is neither refused nor listed as open: %.300q", p.name, op.name, answer)
 			default:
 				name, _, _ := strings.Cut(op.name, ", ")
-				refused = append(refused, `"event":"denied","protocol":"`+cmp.Or(p.auditedAs, p.name)+`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+name+`"`)
+				refused = append(refused, `"event":"denied","protocol":"`+cmp.Or(p.auditedAs, p.name)+
+					`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+name+`"`)
 			}
 		}
 		t.Logf("%s: %d operations", p.name, len(all))

@@ -117,7 +117,11 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,%s}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
 	}},
 	{"SQS batch", []string{"aws sqs:SendMessageBatch"}, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
+		return n.acknowledged(
+			n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)),
+			"MessageId",
+			sqsTooLarge,
+		)
 	}},
 	{"SNS", []string{"aws sns:Publish"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askAWS("sns:Publish", `{"TopicArn":%q,%s}`, n.topicOf(target), snsMessage(r)), "MessageId")
@@ -128,13 +132,25 @@ var writeWays = []writeWay{
 	}},
 	{"scheduled", nil, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
 		n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, target) // a topic supports delays once it is consumed as a queue
-		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
+		return n.acknowledged(
+			n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)),
+			"MessageId",
+			sqsTooLarge,
+		)
 	}},
 	{"Kinesis", []string{"aws kinesis:PutRecord"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, target, n.kinesisRecord(target, r)), "SequenceNumber", kinesisTooLarge)
+		return n.acknowledged(
+			n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, target, n.kinesisRecord(target, r)),
+			"SequenceNumber",
+			kinesisTooLarge,
+		)
 	}},
 	{"Kinesis batch", []string{"aws kinesis:PutRecords"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("kinesis:PutRecords", `{"StreamName":%q,"Records":[{%s}]}`, target, n.kinesisRecord(target, r)), "SequenceNumber", kinesisTooLarge)
+		return n.acknowledged(
+			n.askAWS("kinesis:PutRecords", `{"StreamName":%q,"Records":[{%s}]}`, target, n.kinesisRecord(target, r)),
+			"SequenceNumber",
+			kinesisTooLarge,
+		)
 	}},
 	{"management API", []string{"http POST /api/exchanges/{vhost}/{name}/publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		body := fmt.Sprintf(`{"routing_key":%q,"payload":%q,"properties":{}}`, target, r.Value)
@@ -149,7 +165,8 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request), `"offset"`, "needs a partition key")
 	}},
 	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askConsole("/produce", "name", target, "as", "text", "key", string(r.Key), "value", string(r.Value)), "303 ", "needs a partition key")
+		return n.acknowledged(n.askConsole("/produce", "name", target, "as", "text", "key", string(r.Key), "value", string(r.Value)),
+			"303 ", "needs a partition key")
 	}},
 	{"console, to an exchange", []string{"console POST /publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askConsole("/publish", "name", "", "key", target, "value", string(r.Value)), "303 ")
@@ -395,7 +412,8 @@ func TestRefusedPublishReachesNoQueue(t *testing.T) {
 func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
 	n := start(t)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")
-	source := n.sourceQueue("small", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"small"`, testRecord("plain"), testRecord("large"), testRecord("plain"))
+	source := n.sourceQueue("small", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"small"`,
+		testRecord("plain"), testRecord("large"), testRecord("plain"))
 	get := &wire.BasicGet{Queue: []byte(source)}
 	n.askAMQP(amqpMethods(get, get, get, &wire.BasicNack{DeliveryTag: 3, Multiple: true}))
 	n.until("health shows the refusal", func() bool { return n.healthShowsRefusal(source) })

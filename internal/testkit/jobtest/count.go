@@ -145,7 +145,8 @@ type task struct {
 
 func (t *task) Step(_ time.Time, budget job.Budget) (more bool, err error) {
 	if log := t.env.Changelog(); log != nil && !t.loaded {
-		if more, err = t.counts.load(&log.Input); more || err != nil {
+		more, err = t.counts.load(&log.Input)
+		if more || err != nil {
 			return more, err
 		}
 		t.loaded = true
@@ -201,7 +202,8 @@ func Verify(inputs, outputs []string) error {
 		value, count, _ := strings.Cut(output, "#")
 		key := value[len(value)-1:]
 		seen[key]++
-		if missing[value]--; missing[value] < 0 {
+		missing[value]--
+		if missing[value] < 0 {
 			return fmt.Errorf("the output %s is repeated, or has no input", output)
 		}
 		if count != strconv.Itoa(seen[key]) {

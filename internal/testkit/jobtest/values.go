@@ -27,7 +27,8 @@ func Records(t *shard.Topic) ([][]record.Record, error) {
 				records[i] = append(records[i], r.Clone())
 				return nil
 			})
-			if result.Release(); err != nil {
+			result.Release()
+			if err != nil {
 				return nil, err
 			}
 			if next <= at {

@@ -96,7 +96,8 @@ func parse(first byte, body []byte, v wire.Version) Packet {
 	if size, n := binary.Uvarint(body); v == wire.V5 {
 		p.Properties = take(n + int(size))[n:]
 	}
-	if p.Payload = body; listsReasons {
+	p.Payload = body
+	if listsReasons {
 		reason()
 	}
 	return p

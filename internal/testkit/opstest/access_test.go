@@ -88,7 +88,8 @@ func aclParity(n *node) {
 		return `{"principal":"ann","permission":"deny","operation":"read","resource":"topic","pattern":"regex","name":"` + name + `"}`
 	}
 	save := func(old, name string) {
-		n.submit("/put-acl", "old", old, "principal", "ann", "permission", "deny", "operation", "read", "resource", "topic", "pattern", "regex", "name", name, "host", "*")
+		n.submit("/put-acl", "old", old, "principal", "ann", "permission", "deny",
+			"operation", "read", "resource", "topic", "pattern", "regex", "name", name, "host", "*")
 	}
 	save("", "orders:eu")
 	n.cli("permission", "deny", "ann", "read", "--regex", "--topic", "orders:us")
@@ -96,7 +97,16 @@ func aclParity(n *node) {
 	save(denial("orders:eu"), "orders:eu") // saving an unchanged ACL must keep it
 	acls.shows(n, true, "orders:eu", "orders:us", "orders:jp")
 	for _, r := range decoded[[]apitypes.Rule](n, n.api("GET", "/v1/rules", "")) {
-		if want := (apitypes.Rule{Principal: "ann", Permission: "deny", Operation: "read", Resource: "topic", Pattern: "regex", Name: r.Name, Host: "*"}); r != want {
+		want := apitypes.Rule{
+			Principal:  "ann",
+			Permission: "deny",
+			Operation:  "read",
+			Resource:   "topic",
+			Pattern:    "regex",
+			Name:       r.Name,
+			Host:       "*",
+		}
+		if r != want {
 			n.t.Errorf("got %+v, want %+v", r, want)
 		}
 	}
@@ -131,7 +141,8 @@ func tokenParity(n *node) {
 func accessKeyParity(n *node) {
 	keys := listing{"/v1/access-keys", "/credentials", []string{"access-key", "list"}}
 	n.addUser("signer")
-	n.contains(secretOf(n.submit("/new-access-key", "user", "signer", "in", "/", "id", "KEYONE")), "AWS_ACCESS_KEY_ID=KEYONE\nAWS_SECRET_ACCESS_KEY=")
+	n.contains(secretOf(n.submit("/new-access-key", "user", "signer", "in", "/", "id", "KEYONE")),
+		"AWS_ACCESS_KEY_ID=KEYONE\nAWS_SECRET_ACCESS_KEY=")
 	n.cli("access-key", "create", "signer", "--id", "KEYTWO")
 	secret := decoded[apitypes.NewAccessKey](n, n.api("POST", "/v1/access-keys", `{"user":"signer","id":"KEYTHREE"}`)).Secret
 	keys.shows(n, true, "KEYONE", "KEYTWO", "KEYTHREE")
@@ -149,7 +160,8 @@ func quotaParity(n *node) {
 	n.api("POST", "/v1/quotas", `{"entity":{"user":"q3","client-id":""},"set":{"producer_byte_rate":733733,"consumer_byte_rate":766766}}`)
 	quotas.shows(n, true, "711711", "722722", "733733", "744744", "755755", "766766")
 
-	n.submit("/put-quota", "entity", `{"user":"q2","client-id":""}`, "had", "producer_byte_rate consumer_byte_rate", "producer_byte_rate", "722722")
+	n.submit("/put-quota", "entity", `{"user":"q2","client-id":""}`,
+		"had", "producer_byte_rate consumer_byte_rate", "producer_byte_rate", "722722")
 	n.cli("quota", "delete", "--name", "user=q3", "--default", "client-id", "consumer_byte_rate")
 	n.api("POST", "/v1/quotas", `{"entity":{"user":"q1","client-id":""},"remove":["consumer_byte_rate"]}`)
 	quotas.shows(n, true, "711711", "722722", "733733")
@@ -211,7 +223,8 @@ func (n *node) openConnection(protocol string) (name string, awaitClose func()) 
 		"kafka": "\x00\x00\x00\x0d\x00\x12\x00\x00\x00\x00\x00\x01\x00\x03app", // ApiVersions v0
 		"redis": "PING\r\n", "aws": "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	}[protocol]
-	if _, err = io.WriteString(conn, request); err == nil {
+	_, err = io.WriteString(conn, request)
+	if err == nil {
 		_, err = conn.Read(make([]byte, 1))
 	}
 	if err != nil {
@@ -305,7 +318,8 @@ func clusterParity(n *node) {
 			n.t.Errorf("moving shard %s with %s gives status %d", path, body, status)
 		}
 	}
-	if _, errs, code := n.tryCLI("", "cluster", "safe-to-stop", "--rack", "eu/../1"); code != 4 || !strings.Contains(errs, "no node is in that rack") {
+	_, errs, code := n.tryCLI("", "cluster", "safe-to-stop", "--rack", "eu/../1")
+	if code != 4 || !strings.Contains(errs, "no node is in that rack") {
 		n.t.Errorf("an unknown rack gives exit %d, %s", code, errs)
 	}
 	if _, errs, code := n.tryCLI("", "cluster", "recover", "--shard", "99"); code != 4 || !strings.Contains(errs, "the last one is 2") {
@@ -317,7 +331,9 @@ func administrationRights(n *node) {
 	n.addUser("watcher", "monitoring")
 	n.addUser("manager", "management")
 	n.addUser("plain")
-	for _, path := range []string{"/acls", "/credentials", "/quotas", "/vhosts", "/cluster", "/storage", "/v1/rules", "/v1/tokens", "/v1/quotas", "/v1/tier", "/v1/backup"} {
+	for _, path := range []string{
+		"/acls", "/credentials", "/quotas", "/vhosts", "/cluster", "/storage", "/v1/rules", "/v1/tokens", "/v1/quotas", "/v1/tier", "/v1/backup",
+	} {
 		if status, _ := n.as("watcher:secret").tryAPI("GET", path, ""); status != 403 {
 			n.t.Errorf("%s gives a monitoring user status %d", path, status)
 		}
@@ -405,7 +421,8 @@ func listenWithTLS(t *testing.T) (net.Listener, *tls.Config) {
 	t.Helper()
 	s := httptest.NewTLSServer(nil)
 	defer s.Close()
-	return tls.NewListener(listenLocally(t), &tls.Config{Certificates: s.TLS.Certificates}), s.Client().Transport.(*http.Transport).TLSClientConfig
+	return tls.NewListener(listenLocally(t), &tls.Config{Certificates: s.TLS.Certificates}),
+		s.Client().Transport.(*http.Transport).TLSClientConfig
 }
 
 func TestRedisConnectionsAreMarkedAsTLS(t *testing.T) {

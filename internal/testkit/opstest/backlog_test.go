@@ -73,7 +73,8 @@ func TestTrimPassesReadersWithoutAGroup(t *testing.T) {
 
 		n.cli("topic", "trim", "chores", "--before", "4", "--partition", "0")
 		n.reports("losses", apitypes.HarmLoss, `the workers of topic "chores" in vhost "/" have missed 3`)
-		if read(oldest); strings.Contains(n.health("losses").Message, "Kinesis") {
+		read(oldest)
+		if strings.Contains(n.health("losses").Message, "Kinesis") {
 			n.t.Error("a reader that asks for the oldest record has missed some")
 		}
 		for range 2 {

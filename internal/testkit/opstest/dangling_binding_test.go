@@ -23,7 +23,8 @@ func TestImportFailsForDanglingBinding(t *testing.T) {
 		file := `{` + c.remarks + `"bindings":[{"vhost":"/","source":"` + c.source + `","destination":"` + c.destination + `"}]}`
 		for flag, want := range map[string]int{"--dry-run=false": c.code, "--dry-run": c.code, "--skip-unsupported": 0} {
 			out, errs, code := n.tryCLI(file, "definitions", "import", "-", flag)
-			if n.contains(out+errs, "typo'"); code != want {
+			n.contains(out+errs, "typo'")
+			if code != want {
 				t.Errorf("%s with %s: exit %d, want %d", file, flag, code, want)
 			}
 		}

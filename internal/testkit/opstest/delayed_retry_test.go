@@ -101,7 +101,8 @@ func TestDelayedRetryPolicy(t *testing.T) {
 	} {
 		for _, path := range texts("/v1/policies/p", "/api/policies/%2F/p") {
 			status, text := n.as("guest:guest").tryAPI("PUT", path, policy(refused))
-			if n.contains(text, why); status != http.StatusBadRequest {
+			n.contains(text, why)
+			if status != http.StatusBadRequest {
 				t.Errorf("%s: status %d", refused, status)
 			}
 		}

@@ -54,7 +54,8 @@ func dryRunCountsWhatGroupsHaveLeft(n *node) {
 }
 
 func dryRunForeseesARefusal(n *node) {
-	for i, create := range texts("topic create NAME -p 1", "queue create NAME", "stream create NAME --type redis", "stream create NAME --type kinesis") {
+	for i, create := range texts("topic create NAME -p 1", "queue create NAME",
+		"stream create NAME --type redis", "stream create NAME --type kinesis") {
 		for _, kind := range texts("topic", "queue", "stream") {
 			name := fmt.Sprint("foreseen-", kind, i)
 			n.cli(strings.Fields(strings.ReplaceAll(create, "NAME", name))...)

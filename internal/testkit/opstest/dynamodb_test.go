@@ -40,7 +40,14 @@ func TestTimeToLiveAfterRestart(t *testing.T) {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Cluster.Listen = "data", 2, anyPort
 	c.ListenOn(anyPort)
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: slog.New(slog.DiscardHandler), Version: "test", FS: fs, Embedded: true, Clock: hastyClock{clock.System()}})
+	s, err := server.Start(t.Context(), server.Options{
+		Config:   c,
+		Logger:   slog.New(slog.DiscardHandler),
+		Version:  "test",
+		FS:       fs,
+		Embedded: true,
+		Clock:    hastyClock{clock.System()},
+	})
 	n.must(err)
 	t.Cleanup(s.Stop)
 	n = &node{t: t, Server: s}

@@ -38,7 +38,8 @@ func BenchmarkFind(b *testing.B) {
 			line := strings.Repeat(`{"order":"A-58213","customer":"Ann Smith","city":"Oslo","total":5200,"status":"paid"} `, 12)[:size] + "\n"
 			app := &cli.App{In: strings.NewReader(strings.Repeat(line, total/size)), Out: io.Discard, Err: b.Output()}
 			code := app.Run(b.Context(), []string{"produce", "text", "--brokers", s.Address("kafka", false)})
-			if s.Stop(); code != 0 {
+			s.Stop()
+			if code != 0 {
 				b.Fatalf("produce: exit %d", code)
 			}
 			s = start()
@@ -63,7 +64,8 @@ func searchToTheEnd(b *testing.B, o *ops.Operator, records int64) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if f.Cursor = part.Cursor; f.Cursor != "" {
+		f.Cursor = part.Cursor
+		if f.Cursor != "" {
 			continue
 		}
 		if part.Records != records {

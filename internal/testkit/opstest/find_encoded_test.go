@@ -51,7 +51,8 @@ func findCompressed(n *node) {
 	if want := (apitypes.Opaque{Binary: 1, Base64: 1, TooLarge: 1}); found.Opaque != want {
 		n.t.Errorf("the search counts %+v, want %+v", found.Opaque, want)
 	}
-	if m := n.finds("$.customer=Andersen --in packed", "packed 0/0").Matches[0]; m.Decompressed.Text != order || !bytes.Equal(m.Value.Base64, gzipped(order)) {
+	m := n.finds("$.customer=Andersen --in packed", "packed 0/0").Matches[0]
+	if m.Decompressed.Text != order || !bytes.Equal(m.Value.Base64, gzipped(order)) {
 		n.t.Errorf("the match has %+v and %+v", m.Decompressed, m.Value)
 	}
 	n.finds("Berg --key packed", "packed 0/1")

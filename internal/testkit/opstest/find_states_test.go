@@ -57,7 +57,12 @@ func statesInQueue(n *node) {
 		return n.stateOf("fates", 0) == "acknowledged" && strings.HasPrefix(n.stateOf("fates", 1), "removed")
 	})
 	for offset, want := range []string{
-		"acknowledged", "removed: rejected, dead-lettered to fates-failed", "in flight: with the server at ", "in flight: with an SQS receiver until 2", "ready", "delayed",
+		"acknowledged",
+		"removed: rejected, dead-lettered to fates-failed",
+		"in flight: with the server at ",
+		"in flight: with an SQS receiver until 2",
+		"ready",
+		"delayed",
 	} {
 		if got := n.stateOf("fates", offset); !strings.HasPrefix(got, want) {
 			n.t.Errorf("offset %d is %q, want %q", offset, got, want)
@@ -70,7 +75,8 @@ func statesInQueue(n *node) {
 	n.addUser("colleague", "management")
 	n.cli("permission", "set", "colleague", "--only", "--read", "^fates$")
 	colleague := n.as("colleague:secret")
-	if held, rejected := colleague.stateOf("fates", 2), colleague.stateOf("fates", 1); !strings.Contains(held, "a consumer at node") || strings.Contains(rejected, "fates-failed") {
+	held, rejected := colleague.stateOf("fates", 2), colleague.stateOf("fates", 1)
+	if !strings.Contains(held, "a consumer at node") || strings.Contains(rejected, "fates-failed") {
 		n.t.Errorf("a user without rights to the connection and the target sees %q and %q", held, rejected)
 	}
 }
@@ -105,7 +111,9 @@ func statesOfGroups(n *node) {
 	n.exits(0, "c\n", "produce followed")
 	n.cli("topic", "trim", "followed", "--before", "1")
 	for offset, want := range []string{
-		"removed: deleted on request; fast: committed past; slow: missed", "retained; fast: committed past; slow: not yet", "retained; fast: not yet; slow: not yet",
+		"removed: deleted on request; fast: committed past; slow: missed",
+		"retained; fast: committed past; slow: not yet",
+		"retained; fast: not yet; slow: not yet",
 	} {
 		if got := n.stateOf("followed", offset); got != want {
 			n.t.Errorf("offset %d is %q, want %q", offset, got, want)

@@ -41,7 +41,8 @@ func (n *node) finds(commandLine string, want ...string) apitypes.Search {
 	for _, m := range found.Matches {
 		got = append(got, fmt.Sprintf("%s %d/%d", m.Name, m.Partition, m.Offset))
 	}
-	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) || found.Cursor != "" {
+	slices.Sort(got)
+	if !slices.Equal(got, slices.Sorted(slices.Values(want))) || found.Cursor != "" {
 		n.t.Fatalf("message find %s: %.300q with the cursor %q, want %.300q", commandLine, got, found.Cursor, want)
 	}
 	return found
@@ -88,7 +89,8 @@ func findText(n *node) {
 	n.contains(n.page("/search", "find", "Müller"), `M\u00fcller`, "Dear Mr Müller", "3 messages.")
 	n.contains(n.page("/messages", "name", "people", "find", "Müller"), `M\u00fcller`, "2 messages.", "3 records searched")
 	n.contains(n.page("/messages", "name", "people", "find", "Müller", "from", "start"), `M\u00fcller`, "2 messages.")
-	if metrics := n.api("GET", "/metrics", ""); !strings.Contains(metrics, "polylog_search_running 0\n") || strings.Contains(metrics, "polylog_search_matches_total 0\n") {
+	metrics := n.api("GET", "/metrics", "")
+	if !strings.Contains(metrics, "polylog_search_running 0\n") || strings.Contains(metrics, "polylog_search_matches_total 0\n") {
 		n.t.Error("the metrics do not count the searches")
 	}
 }
@@ -112,7 +114,8 @@ func findSQSIDs(n *node) {
 	})
 	send("other")
 	found := n.finds("--id "+poison, "ids 0/0", "ids-failed 0/0")
-	if letter, origin := found.Matches[0], found.Matches[1]; letter.ID != poison || letter.PathText() != "dead-lettered by ids (delivery_limit)" || origin.Read {
+	letter, origin := found.Matches[0], found.Matches[1]
+	if letter.ID != poison || letter.PathText() != "dead-lettered by ids (delivery_limit)" || origin.Read {
 		n.t.Errorf("found %+v and %+v", letter, origin)
 	}
 	for _, u := range found.Unsearched {
@@ -140,7 +143,8 @@ func findToTheEnd(n *node) {
 	var lines strings.Builder
 	var want []string
 	for i := range 25_000 {
-		if lines.WriteString("filler"); i%97 == 0 || i > 24_700 {
+		lines.WriteString("filler")
+		if i%97 == 0 || i > 24_700 {
 			lines.WriteString(" wanted")
 			want = append(want, fmt.Sprintf("long 0/%d", i))
 		}
@@ -150,7 +154,8 @@ func findToTheEnd(n *node) {
 	if found := n.finds("wanted --in long -n 0", want...); found.Records != 25_000 || len(found.Unsearched) > 0 {
 		n.t.Errorf("%d records were searched, but not %+v", found.Records, found.Unsearched)
 	}
-	if found := n.find("wanted", "--in", "long", "-n", "150"); len(found.Matches) != 150 || found.Matches[0].Offset != 24_999 || found.Cursor == "" {
+	found := n.find("wanted", "--in", "long", "-n", "150")
+	if len(found.Matches) != 150 || found.Matches[0].Offset != 24_999 || found.Cursor == "" {
 		n.t.Errorf("%d matches, with the cursor %q", len(found.Matches), found.Cursor)
 	}
 	n.contains(n.page("/messages", "name", "long", "find", "wanted"), "100 messages.", "data-continue", "<progress")
@@ -205,15 +210,24 @@ func findWithPermissions(n *node) {
 		n.t.Errorf("a search of a queue that may not be read: %d", status)
 	}
 	cursor := n.find("classified", "--in", "other-secrets", "-n", "1").Cursor
-	if answer := seeker.api("GET", "/v1/messages?text=classified&cursor="+cursor, ""); cursor == "" || strings.Contains(answer, "other-secrets") {
+	answer := seeker.api("GET", "/v1/messages?text=classified&cursor="+cursor, "")
+	if cursor == "" || strings.Contains(answer, "other-secrets") {
 		n.t.Errorf("with the administrator's cursor %q: %s", cursor, answer)
 	}
 }
 
 func refuseSearches(n *node) {
 	for query, want := range map[string]int{
-		"": 400, "text=+": 400, "text=$.a!5": 400, "text=a&cursor=x": 400, "text=a&since=soon": 400, "text=a&since=-1h": 400, "text=a&partition=0": 400,
-		"text=a&max=0": 400, "text=a&in=nothing": 404, "text=" + strings.Repeat("a", 5000): 400,
+		"":                                  400,
+		"text=+":                            400,
+		"text=$.a!5":                        400,
+		"text=a&cursor=x":                   400,
+		"text=a&since=soon":                 400,
+		"text=a&since=-1h":                  400,
+		"text=a&partition=0":                400,
+		"text=a&max=0":                      400,
+		"text=a&in=nothing":                 404,
+		"text=" + strings.Repeat("a", 5000): 400,
 	} {
 		if status, answer := n.tryAPI("GET", "/v1/messages?"+query, ""); status != want {
 			n.t.Errorf("%.40s: %d %s", query, status, answer)

@@ -94,19 +94,32 @@ func manageTopics(n *node) {
 		name := "topic-" + by
 		path := "/v1/topics/" + name
 		n.through(by, threeWays{
-			"/new-topic", texts("name", name, "partitions", "2", "keep", "86400000"), texts("topic", "create", name, "-p", "2", "-c", "retention.ms=86400000"),
-			"PUT", path, `{"partitions":2,"settings":{"retention.ms":"86400000"}}`,
+			"/new-topic",
+			texts("name", name, "partitions", "2", "keep", "86400000"),
+			texts("topic", "create", name, "-p", "2", "-c", "retention.ms=86400000"),
+			"PUT",
+			path,
+			`{"partitions":2,"settings":{"retention.ms":"86400000"}}`,
 		})
 		n.wantStatus(http.StatusConflict, "PUT", path, "")
-		n.through(by, threeWays{"/grow-topic", texts("name", name, "partitions", "3"), texts("topic", "alter", name, "-p", "3"), "PATCH", path, `{"partitions":3}`})
 		n.through(by, threeWays{
-			"/alter-topic", texts("name", name, "setting", "segment.ms", "value", "7654321"), texts("topic", "alter", name, "-c", "segment.ms=7654321"),
-			"PATCH", path, `{"set":{"segment.ms":"7654321"}}`,
+			"/grow-topic", texts("name", name, "partitions", "3"), texts("topic", "alter", name, "-p", "3"), "PATCH", path, `{"partitions":3}`,
+		})
+		n.through(by, threeWays{
+			"/alter-topic",
+			texts("name", name, "setting", "segment.ms", "value", "7654321"),
+			texts("topic", "alter", name, "-c", "segment.ms=7654321"),
+			"PATCH",
+			path,
+			`{"set":{"segment.ms":"7654321"}}`,
 		})
 		n.wantStatus(http.StatusBadRequest, "PATCH", path, `{"partitions":1,"set":{"segment.ms":"1000000"}}`)
 		n.produceLines("a:1\n \nb:2\n", name, "-k", ":", "-p", "0")
-		n.through(by, threeWays{"/empty-topic", texts("name", name), texts("topic", "trim", name, "--before", "end"), "POST", path + "/purge", ""})
-		if t := decoded[apitypes.Topic](n, n.api("GET", path, "")); len(t.Partitions) != 3 || t.Partitions[0].Start != 2 || t.Partitions[0].End != 2 {
+		n.through(by, threeWays{
+			"/empty-topic", texts("name", name), texts("topic", "trim", name, "--before", "end"), "POST", path + "/purge", "",
+		})
+		t := decoded[apitypes.Topic](n, n.api("GET", path, ""))
+		if len(t.Partitions) != 3 || t.Partitions[0].Start != 2 || t.Partitions[0].End != 2 {
 			n.t.Errorf("through the %s: %+v", by, t)
 		}
 		for _, shown := range texts(n.api("GET", "/v1/topics", ""), n.cli("topic", "describe", name), n.page("/topic", "name", name)) {
@@ -144,7 +157,8 @@ func (n *node) wantLag(name, stream string, want int64) {
 			lag, _ := strconv.ParseInt(cell[1], 10, 64) // the pattern admits only digits
 			sum += lag
 		}
-		if n.contains(page, `data-l="records">`); sum != want {
+		n.contains(page, `data-l="records">`)
+		if sum != want {
 			n.t.Errorf("the console shows a lag of %d, want %d:\n%.8000s", sum, want, page)
 		}
 	}
@@ -156,14 +170,16 @@ func manageConsumerGroups(n *node) {
 		name := "<b>счета/" + by
 		path := "/v1/groups/" + url.PathEscape(name)
 		n.through(by, threeWays{
-			"/new-group", texts("name", name, "topic", "invoices"), texts("group", "create", name, "-t", "invoices"), "PUT", path, `{"topic":"invoices"}`,
+			"/new-group", texts("name", name, "topic", "invoices"),
+			texts("group", "create", name, "-t", "invoices"), "PUT", path, `{"topic":"invoices"}`,
 		})
 		n.wantStatus(http.StatusConflict, "PUT", path, `{"topic":"invoices","to":"end"}`)
 		n.api("POST", path+"/seek", `{"to":"end","dryRun":true}`)
 		n.page("/group", "name", name, "to", "end")
 		n.wantLag(name, "", 3)
 		n.through(by, threeWays{
-			"/seek", texts("name", name, "to", "shift", "shift", "2"), texts("group", "seek", name, "--shift", "2"), "POST", path + "/seek", `{"shift":2}`,
+			"/seek", texts("name", name, "to", "shift", "shift", "2"),
+			texts("group", "seek", name, "--shift", "2"), "POST", path + "/seek", `{"shift":2}`,
 		})
 		n.wantLag(name, "", 1)
 		const setting = "consumer.session.timeout.ms"
@@ -213,7 +229,9 @@ func manageRedisStreams(n *node) {
 		name := "events:" + by
 		path := "/v1/streams/" + name
 		n.produceLines("other\n", "events."+by) // takes the stream's usual Kafka name
-		n.through(by, threeWays{"/new-stream", texts("name", name, "type", "redis"), texts("stream", "create", name), "PUT", path, `{"type":"redis"}`})
+		n.through(by, threeWays{
+			"/new-stream", texts("name", name, "type", "redis"), texts("stream", "create", name), "PUT", path, `{"type":"redis"}`,
+		})
 		for i := range 4 {
 			n.redisCommand("XADD", name, fmt.Sprintf("%d-7", i+1), "value", "v"+strconv.Itoa(i+1))
 		}
@@ -221,9 +239,12 @@ func manageRedisStreams(n *node) {
 			n.t.Errorf("consume %s: %q", name, out)
 		}
 		manageRedisGroup(n, by, name)
-		n.through(by, threeWays{"/trim-stream", texts("name", name, "keep", "2"), texts("stream", "trim", name, "--keep", "2"), "POST", path + "/trim", `{"keep":2}`})
+		n.through(by, threeWays{
+			"/trim-stream", texts("name", name, "keep", "2"), texts("stream", "trim", name, "--keep", "2"), "POST", path + "/trim", `{"keep":2}`,
+		})
 		for _, shown := range texts(n.api("GET", path+"/entries", ""), n.cli("stream", "entries", name), n.page("/stream", "name", name)) {
-			if n.contains(shown, "3-7", "v3", "4-7"); strings.Contains(shown, `"v2"`) {
+			n.contains(shown, "3-7", "v3", "4-7")
+			if strings.Contains(shown, `"v2"`) {
 				n.t.Errorf("a trimmed entry is shown:\n%s", shown)
 			}
 		}
@@ -251,10 +272,13 @@ func manageRedisGroup(n *node, by, stream string) {
 	n.redisCommand("XREADGROUP", "GROUP", name, "ann", "COUNT", "2", "STREAMS", stream, ">")
 	n.wantStatus(http.StatusConflict, "DELETE", "/v1/groups/"+name+"/consumers?consumer=ann&stream="+stream, "")
 	do("/ack-entries", texts("id", "1-7"), "ack", texts("1-7"), "POST", "/ack?", `{"ids":["1-7"]}`)
-	do("/claim-entries", texts("id", "2-7", "consumer", "bob"), "claim", texts("bob", "2-7"), "POST", "/claim?", `{"ids":["2-7"],"consumer":"bob"}`)
+	do("/claim-entries", texts("id", "2-7", "consumer", "bob"), "claim",
+		texts("bob", "2-7"), "POST", "/claim?", `{"ids":["2-7"],"consumer":"bob"}`)
 	do("/delete-consumer", texts("consumer", "ann"), "delete-consumer", texts("ann"), "DELETE", "/consumers?consumer=ann&", "")
-	for _, shown := range texts(n.api("GET", "/v1/groups/"+name+"/pending?stream="+stream, ""), n.cli("group", "pending", name, "--stream", stream, "-o", "json")) {
-		if all := decoded[[]apitypes.PendingEntry](n, shown); len(all) != 1 || all[0].ID != "2-7" || all[0].Consumer != "bob" || all[0].Deliveries != 1 {
+	for _, shown := range texts(n.api("GET", "/v1/groups/"+name+"/pending?stream="+stream, ""),
+		n.cli("group", "pending", name, "--stream", stream, "-o", "json")) {
+		all := decoded[[]apitypes.PendingEntry](n, shown)
+		if len(all) != 1 || all[0].ID != "2-7" || all[0].Consumer != "bob" || all[0].Deliveries != 1 {
 			n.t.Errorf("pending after the %s: %s", by, shown)
 		}
 	}
@@ -274,26 +298,36 @@ func manageKinesisStreams(n *node) {
 		name := "clicks-" + by
 		path, ref := "/v1/streams/"+name, `{"StreamName":"`+name+`"`
 		n.through(by, threeWays{
-			"/new-stream", texts("name", name, "type", "kinesis"), texts("stream", "create", name, "--type", "kinesis"), "PUT", path, `{"type":"kinesis"}`,
+			"/new-stream", texts("name", name, "type", "kinesis"),
+			texts("stream", "create", name, "--type", "kinesis"), "PUT", path, `{"type":"kinesis"}`,
 		})
 		n.aws("Kinesis_20131202.PutRecord", ref+`,"PartitionKey":"k","Data":"aGk="}`)
 		n.wantStatus(http.StatusBadRequest, "PATCH", path, `{"shards":5,"retentionHours":1}`)
 		n.through(by, threeWays{
-			"/alter-stream", texts("name", name, "shards", "2", "hours", "48"), texts("stream", "alter", name, "--shards", "2", "--retention-hours", "48"),
-			"PATCH", path, `{"shards":2,"retentionHours":48}`,
+			"/alter-stream",
+			texts("name", name, "shards", "2", "hours", "48"),
+			texts("stream", "alter", name, "--shards", "2", "--retention-hours", "48"),
+			"PATCH",
+			path,
+			`{"shards":2,"retentionHours":48}`,
 		})
 		consumer := path + "/consumers?consumer=reports"
-		n.through(by, threeWays{"/register-consumer", texts("name", name, "consumer", "reports"), texts("stream", "register", name, "reports"), "PUT", consumer, ""})
+		n.through(by, threeWays{
+			"/register-consumer", texts("name", name, "consumer", "reports"), texts("stream", "register", name, "reports"), "PUT", consumer, "",
+		})
 		n.wantStatus(http.StatusConflict, "PUT", consumer, "")
-		n.contains(n.aws("Kinesis_20131202.DescribeStreamSummary", ref+"}"), `"OpenShardCount":2`, `"RetentionPeriodHours":48`, `"ConsumerCount":1`)
-		if s := decoded[apitypes.Stream](n, n.api("GET", path, "")); len(s.Shards) != 3 || s.Shards[0].Open || s.Shards[0].Records != 1 || s.Entries != 1 {
+		n.contains(n.aws("Kinesis_20131202.DescribeStreamSummary", ref+"}"),
+			`"OpenShardCount":2`, `"RetentionPeriodHours":48`, `"ConsumerCount":1`)
+		s := decoded[apitypes.Stream](n, n.api("GET", path, ""))
+		if len(s.Shards) != 3 || s.Shards[0].Open || s.Shards[0].Records != 1 || s.Entries != 1 {
 			n.t.Errorf("through the %s: %+v", by, s)
 		}
 		for _, shown := range texts(n.cli("stream", "describe", name), n.page("/stream", "name", name)) {
 			n.contains(shown, "shardId-000000000002", "reports")
 		}
 		n.through(by, threeWays{
-			"/deregister-consumer", texts("name", name, "consumer", "reports"), texts("stream", "deregister", name, "reports"), "DELETE", consumer, "",
+			"/deregister-consumer", texts("name", name, "consumer", "reports"),
+			texts("stream", "deregister", name, "reports"), "DELETE", consumer, "",
 		})
 		n.wantStatus(http.StatusNotFound, "DELETE", consumer, "")
 		n.through(by, threeWays{"/delete-stream", texts("name", name), texts("stream", "delete", name), "DELETE", path, ""})

@@ -230,7 +230,8 @@ func (n *node) page(path string, pairs ...string) string {
 // trySubmit posts a form of the console, and returns the resulting page as node.page does.
 func (n *node) trySubmit(path string, pairs ...string) (status int, page string) {
 	n.t.Helper()
-	status, page = n.request("http", http.MethodPost, path, form(pairs...), "Accept", "text/html", "Content-Type", "application/x-www-form-urlencoded")
+	status, page = n.request("http", http.MethodPost, path, form(pairs...),
+		"Accept", "text/html", "Content-Type", "application/x-www-form-urlencoded")
 	return status, html.UnescapeString(page)
 }
 
@@ -267,7 +268,8 @@ func (n *node) cli(args ...string) string {
 // "Kinesis_20131202.CreateStream".
 func (n *node) aws(target, body string) string {
 	n.t.Helper()
-	status, response := n.as("").request("aws", http.MethodPost, "/", body, "X-Amz-Target", target, "Content-Type", "application/x-amz-json-1.0")
+	status, response := n.as("").request("aws", http.MethodPost, "/", body,
+		"X-Amz-Target", target, "Content-Type", "application/x-amz-json-1.0")
 	return n.succeeded(target, status, response)
 }
 

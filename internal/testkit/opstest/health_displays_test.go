@@ -115,13 +115,15 @@ func (p pattern) differences(alerts []shown) (wrong []string) {
 		}
 	}
 	compare := func(display string, got, want []shown) {
-		if got = only(got, p.concerns); !slices.Equal(got, want) {
+		got = only(got, p.concerns)
+		if !slices.Equal(got, want) {
 			wrong = append(wrong, fmt.Sprintf("%s shows %v, want %v", display, got, want))
 		}
 	}
 	advance()
 	all := only(shownIn(decoded[apitypes.Health](p.node, p.api("GET", "/v1/health", ""))), p.concerns)
-	if compare("the API", only(all, shown.alerts), alerts); wrong != nil {
+	compare("the API", only(all, shown.alerts), alerts)
+	if wrong != nil {
 		return wrong
 	}
 	withoutNotes := only(all, func(s shown) bool { return s.state != "note" })
@@ -130,7 +132,8 @@ func (p pattern) differences(alerts []shown) (wrong []string) {
 	advance()
 	out, errs, code := p.tryCLI("", "health", "-o", "json")
 	compare("the command", shownIn(decoded[apitypes.Health](p.node, out)), all)
-	if critical := slices.ContainsFunc(alerts, func(s shown) bool { return s.state == apitypes.StatusCritical }); code > 1 || critical != (code == 1) {
+	critical := slices.ContainsFunc(alerts, func(s shown) bool { return s.state == apitypes.StatusCritical })
+	if code > 1 || critical != (code == 1) {
 		wrong = append(wrong, fmt.Sprintf("the command's exit code is %d: %s", code, errs))
 	}
 
@@ -162,7 +165,8 @@ func (p pattern) objectPages(findings string) (links []*url.URL) {
 	}
 	for _, m := range objectLink.FindAllStringSubmatch(pages, -1) {
 		link, err := url.Parse(m[1])
-		if p.must(err); !seen[m[1]] && p.owns(nameOn(link)) {
+		p.must(err)
+		if !seen[m[1]] && p.owns(nameOn(link)) {
 			seen[m[1]], links = true, append(links, link)
 		}
 	}

@@ -85,7 +85,8 @@ func (n *node) awaitWarnings(name string, step func(), want ...string) string {
 			got = append(got, strings.TrimSpace(f.Object.Kind+" "+f.Code+" "+f.Cause))
 			fmt.Fprintln(&evidence, f.Check, f.Message, f.Evidence, f.Remedy)
 		}
-		if slices.Sort(got); !slices.Equal(got, last) {
+		slices.Sort(got)
+		if !slices.Equal(got, last) {
 			n.t.Logf("%q %s", got, &evidence)
 		}
 		last = got
@@ -319,7 +320,9 @@ func healthyQueries(n *node) {
 // createSink creates a sink of the topic with its name. It returns when the sink runs.
 func (n *node) createSink(name string, settings map[string]string) {
 	config := map[string]string{
-		"topics": name, "key.converter": "org.apache.kafka.connect.storage.StringConverter", "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+		"topics":          name,
+		"key.converter":   "org.apache.kafka.connect.storage.StringConverter",
+		"value.converter": "org.apache.kafka.connect.storage.StringConverter",
 	}
 	maps.Copy(config, settings)
 	body, _ := json.Marshal(config)
@@ -339,8 +342,15 @@ func hourlyFiles(n *node) {
 		n.newTopicApp(name).send(0, "a")
 		n.cli("group", "seek", "connect-"+name, "--topic", name, "--to", "0")
 		n.createSink(name, map[string]string{
-			"connector.class": "S3SinkConnector", "format.class": "io.confluent.connect.s3.format.json.JsonFormat", "flush.size": "1000", setting: "3600000",
-			"s3.bucket.name": "archive", "s3.region": "us-east-1", "store.url": bucket.URL, "aws.access.key.id": "key", "aws.secret.access.key": "secret",
+			"connector.class":       "S3SinkConnector",
+			"format.class":          "io.confluent.connect.s3.format.json.JsonFormat",
+			"flush.size":            "1000",
+			setting:                 "3600000",
+			"s3.bucket.name":        "archive",
+			"s3.region":             "us-east-1",
+			"store.url":             bucket.URL,
+			"aws.access.key.id":     "key",
+			"aws.secret.access.key": "secret",
 		})
 		n.wantLag("connect-"+name, "", 1)
 		n.warnsOf(name)
@@ -441,14 +451,19 @@ func stallSink(n *node) {
 	}))
 	n.t.Cleanup(endpoint.Close)
 	producer := n.newTopicApp("stalling")
-	n.createSink("stalling", map[string]string{"connector.class": "io.confluent.connect.http.HttpSinkConnector", "http.api.url": endpoint.URL, "tasks.max": "2"})
+	n.createSink("stalling", map[string]string{
+		"connector.class": "io.confluent.connect.http.HttpSinkConnector",
+		"http.api.url":    endpoint.URL,
+		"tasks.max":       "2",
+	})
 	producer.send(1, "poison")
 	var warnings []apitypes.Finding
 	n.eventually("the sink is hung in one partition, while it moves in the other", func() bool {
 		producer.send(0, "good")
 		warnings, _ = n.logFindings("stalling", "0s")
 		return slices.ContainsFunc(warnings, func(f apitypes.Finding) bool {
-			return f.Object.Kind == "connector" && f.Cause == "hung" && slices.Contains(f.Evidence, apitypes.Evidence{Name: "partition", Value: "stalling/1"})
+			return f.Object.Kind == "connector" && f.Cause == "hung" &&
+				slices.Contains(f.Evidence, apitypes.Evidence{Name: "partition", Value: "stalling/1"})
 		})
 	})
 	n.eventually("the sink's group names the sink", func() bool {

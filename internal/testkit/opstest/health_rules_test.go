@@ -15,7 +15,11 @@ import (
 
 func TestFlowsAndRules(t *testing.T) {
 	t.Parallel()
-	everywhere(t, map[string]func(*node){"an absent worker": reportAbsentWorker, "a misspelt queue": reportMisspeltQueue, "refused rules": refuseRules})
+	everywhere(t, map[string]func(*node){
+		"an absent worker": reportAbsentWorker,
+		"a misspelt queue": reportMisspeltQueue,
+		"refused rules":    refuseRules,
+	})
 }
 
 func reportAbsentWorker(n *node) {
@@ -24,7 +28,8 @@ func reportAbsentWorker(n *node) {
 	n.cli("check", "flows", "mails")
 	n.cli("health", "expect", "queue/mai*", "--max-lag", "1ms")
 	n.reports("flows&name=mails", apitypes.HarmLag, `queue "mails" in vhost "/" is `)
-	n.contains(n.cli("health"), "READER_BEHIND queue/mails", "cause     no-consumer", "waiting 2", "polylog health expect queue/mails --max-lag")
+	n.contains(n.cli("health"), "READER_BEHIND queue/mails", "cause     no-consumer",
+		"waiting 2", "polylog health expect queue/mails --max-lag")
 	n.cli("check", "flows", "mails", "--max-lag", "1h")
 
 	n.addUser("stranger", "management")
@@ -42,7 +47,8 @@ func reportAbsentWorker(n *node) {
 	n.contains(n.cli("check", "flows", "mails"), "1 muted", "(muted until ")
 	n.contains(n.cli("health", "rules"), "queue/mai*", "expect a max lag of 1ms", "mute READER_BEHIND", "migration")
 	exported := n.api("GET", "/v1/management/definitions", "")
-	if n.contains(exported, `"health_rules"`, `"mai*"`); strings.Contains(exported, "migration") || strings.Contains(exported, "health-rules") {
+	n.contains(exported, `"health_rules"`, `"mai*"`)
+	if strings.Contains(exported, "migration") || strings.Contains(exported, "health-rules") {
 		n.t.Errorf("the export has a temporary mute, or a rule's parameter:\n%s", exported)
 	}
 	n.cli("health", "unmute", "READER_BEHIND", "queue/mails")
@@ -60,7 +66,8 @@ func reportMisspeltQueue(n *node) {
 	n.contains(n.fails(1, "check", "flows", "amq.default", "--max-lag", "0s"), "UNROUTABLE exchange/amq.default", "routing key mials")
 	n.addUser("observer", "monitoring")
 	report := n.as("observer:secret").api("GET", path, "")
-	if n.contains(report, "UNROUTABLE"); strings.Contains(report, "mials") {
+	n.contains(report, "UNROUTABLE")
+	if strings.Contains(report, "mials") {
 		n.t.Errorf("a user who may read no messages sees the key:\n%s", report)
 	}
 	n.cli("queue", "create", "mials")
@@ -116,8 +123,9 @@ func TestAStandbyCopiesRules(t *testing.T) {
 func (n *node) awaitRules(want ...string) {
 	n.t.Helper()
 	n.eventually("the rules are "+strings.Join(want, ", "), func() bool {
-		return slices.EqualFunc(decoded[[]apitypes.HealthRule](n, n.api("GET", "/v1/health/rules", "")), want, func(r apitypes.HealthRule, text string) bool {
-			return r.Object()+" "+r.MaxLag == text
-		})
+		return slices.EqualFunc(decoded[[]apitypes.HealthRule](n, n.api("GET", "/v1/health/rules", "")),
+			want, func(r apitypes.HealthRule, text string) bool {
+				return r.Object()+" "+r.MaxLag == text
+			})
 	})
 }

@@ -13,7 +13,9 @@ import (
 func TestHealthOfQueuesAndLinks(t *testing.T) {
 	t.Parallel()
 	n := single(t)
-	for _, step := range []func(*node){acceptIntendedOverflow, reportStoppedRedrives, reportFailedFederation, reportOwnTarget, searchAllDeadLetters} {
+	for _, step := range []func(*node){
+		acceptIntendedOverflow, reportStoppedRedrives, reportFailedFederation, reportOwnTarget, searchAllDeadLetters,
+	} {
 		step(n)
 	}
 }
@@ -53,7 +55,10 @@ func reportStoppedRedrives(n *node) {
 	q := n.Broker().Queue("/", "parked")
 	s := q.OwnSettings()
 	s.Drain = queues.Drain{Below: 2, To: "gone"}
-	if err := broker.AwaitContext(n.t.Context(), func(done func(error)) { n.Broker().AlterQueue(nil, q, &metadata.QueueChange{Settings: &s}, done) }); err != nil {
+	err := broker.AwaitContext(n.t.Context(), func(done func(error)) {
+		n.Broker().AlterQueue(nil, q, &metadata.QueueChange{Settings: &s}, done)
+	})
+	if err != nil {
 		n.t.Fatal(err)
 	}
 	n.reports("redrives", apitypes.HarmStopped, `"parked" in vhost "/" has stopped`, "its destination was deleted")
@@ -63,7 +68,8 @@ func reportStoppedRedrives(n *node) {
 
 func reportFailedFederation(n *node) {
 	n.cli("exchange", "create", "downstream")
-	n.api("PUT", "/v1/management/parameters/federation-upstream/%2F/east", `{"value":{"uri":"amqp://stranger:wrong@`+n.Address("amqp", false)+`"}}`)
+	n.api("PUT", "/v1/management/parameters/federation-upstream/%2F/east",
+		`{"value":{"uri":"amqp://stranger:wrong@`+n.Address("amqp", false)+`"}}`)
 	n.cli("check", "federation")
 	n.api("PUT", "/v1/policies/federated", `{"pattern":"^downstream$","applyTo":"exchanges","definition":{"federation-upstream":"east"}}`)
 	n.reports("federation", apitypes.HarmStopped, `"downstream" in vhost "/" is not federated from "east"`)

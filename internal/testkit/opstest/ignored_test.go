@@ -46,7 +46,14 @@ func startOn(t *testing.T, fs vfs.FS, level uint32, log *sharedLog) *node {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Cluster.Listen = "data", 2, anyPort
 	c.ListenOn(anyPort)
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: slog.New(slog.NewTextHandler(log, nil)), Version: "test", FS: fs, Embedded: true, InitialLevel: level})
+	s, err := server.Start(t.Context(), server.Options{
+		Config:       c,
+		Logger:       slog.New(slog.NewTextHandler(log, nil)),
+		Version:      "test",
+		FS:           fs,
+		Embedded:     true,
+		InitialLevel: level,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +70,8 @@ func TestUnroutableAfterRestart(t *testing.T) {
 		n := startOn(t, fs, 0, log)
 		n.publishAMQP("amq.topic", "lost", false)
 		n.contains(n.unroutable("amq.topic"), "1 dropped lost")
-		if n.Stop(); !log.has("closing the broker", "deadline exceeded") {
+		n.Stop()
+		if !log.has("closing the broker", "deadline exceeded") {
 			break
 		}
 	}
@@ -101,7 +109,8 @@ func TestIgnoredSettingsAreReported(t *testing.T) {
 	reported("policy limit", "delivery-limit", "queue describe classic", "/queue", "classic")
 	reported("policy limit", "ha-mode", "policy list", "/policies", "")
 	status, text := n.tryAPI("PUT", "/v1/policies/bad", `{"pattern":".","applyTo":"queues","definition":{"max-length":3,"retry-jitter":5000}}`)
-	if n.contains(text, "retry-jitter", "out of range"); status != http.StatusBadRequest {
+	n.contains(text, "retry-jitter", "out of range")
+	if status != http.StatusBadRequest {
 		t.Errorf("a policy with a value out of range: %d", status)
 	}
 
@@ -124,7 +133,8 @@ func TestIgnoredSettingsAreReported(t *testing.T) {
 	n.must(c.Call(&wire.QueueDeclare{Queue: []byte("safe"), Durable: true, Arguments: asStream}, &wire.QueueDeclareOk{}))
 	logged("topic safe", "x-max-age")
 
-	if out, errs, _ := n.tryCLI("", "queue", "create", "fine", "--argument", "x-message-ttl=5", "--argument", "x-queue-mode=lazy"); strings.Contains(out+errs, "no effect") || log.has("queue fine", "") {
+	out, errs, _ := n.tryCLI("", "queue", "create", "fine", "--argument", "x-message-ttl=5", "--argument", "x-queue-mode=lazy")
+	if strings.Contains(out+errs, "no effect") || log.has("queue fine", "") {
 		t.Errorf("harmless arguments are reported: %s%s", out, errs)
 	}
 }

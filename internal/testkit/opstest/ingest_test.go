@@ -38,8 +38,14 @@ func (n *node) consumed(topic, format, want string) {
 func TestIngest(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){
-		"formats": ingestFormats, "partitions": ingestPartitions, "idempotency": ingestIdempotency, "refusals": ingestRefusals, "permissions": ingestPermissions,
-		"encodings": ingestEncodings, "content": ingestContentDeduplication, "origin": ingestFromAnotherOrigin,
+		"formats":     ingestFormats,
+		"partitions":  ingestPartitions,
+		"idempotency": ingestIdempotency,
+		"refusals":    ingestRefusals,
+		"permissions": ingestPermissions,
+		"encodings":   ingestEncodings,
+		"content":     ingestContentDeduplication,
+		"origin":      ingestFromAnotherOrigin,
 	})
 }
 
@@ -83,7 +89,8 @@ func ingestEncodings(n *node) {
 
 func ingestPartitions(n *node) {
 	n.cli("topic", "create", "keyed", "-p", "7", "-c", "max.message.bytes=1000")
-	at := n.ingest("/v1/topics/keyed/records?key=customer-7", "application/jsonl", strings.Repeat(`{"value":"`+strings.Repeat("x", 400)+`"}`, 9))
+	at := n.ingest("/v1/topics/keyed/records?key=customer-7", "application/jsonl",
+		strings.Repeat(`{"value":"`+strings.Repeat("x", 400)+`"}`, 9))
 	for i, r := range at {
 		if r.Offset != int64(i) || r.Partition != at[0].Partition {
 			n.t.Errorf("record %d is at %v: want one partition, in order", i, r)
@@ -98,11 +105,13 @@ func ingestPartitions(n *node) {
 	placed := strings.FieldsSeq(n.cli("consume", "by-kafka", "-n", "12", "-o", "start", "-f", `%k=%p\n`))
 	for pair := range placed {
 		key, want, _ := strings.Cut(pair, "=")
-		if at = n.ingest("/v1/topics/keyed/records?key="+url.QueryEscape(key), "text/plain", "v"); fmt.Sprint(at[0].Partition) != want {
+		at = n.ingest("/v1/topics/keyed/records?key="+url.QueryEscape(key), "text/plain", "v")
+		if fmt.Sprint(at[0].Partition) != want {
 			n.t.Errorf("the key %q goes to partition %d, from a Kafka client to %s", key, at[0].Partition, want)
 		}
 	}
-	if at = n.ingest("/v1/topics/keyed/records?partition=2", "application/json", `[{"partition":6},{}]`); at[0].Partition != 6 || at[1].Partition != 2 {
+	at = n.ingest("/v1/topics/keyed/records?partition=2", "application/json", `[{"partition":6},{}]`)
+	if at[0].Partition != 6 || at[1].Partition != 2 {
 		n.t.Errorf("the records are at %v", at)
 	}
 }

@@ -16,13 +16,16 @@ func TestInputAsPeopleWriteIt(t *testing.T) {
 
 func toleratedSchemas(n *node) {
 	const note = `{"type":"record","name":"R","fields":[{"name":"note","type":"string","default":null}]}`
-	n.exits(0, note, "schema register notes-value - --type avro", "version 1", `warning: line 1, column 80: the default of field "note" is invalid`)
-	n.exits(0, strings.Replace(note, "]", `,{"name":"n","type":"int","default":0}]`, 1), "schema register notes-value - --type avro", "version 2")
+	n.exits(0, note, "schema register notes-value - --type avro",
+		"version 1", `warning: line 1, column 80: the default of field "note" is invalid`)
+	n.exits(0, strings.Replace(note, "]", `,{"name":"n","type":"int","default":0}]`, 1),
+		"schema register notes-value - --type avro", "version 2")
 	n.exits(1, `{}`, "produce notes --value-schema latest", "its default in the schema is invalid")
 	n.exits(5, strings.Replace(note, "note", "other", 1), "schema check notes-value - --type avro", `field "other", whose default is invalid`)
 
 	const trip = "// a trip\rsyntax = \"proto3\";\rmessage Trip { string to = 1 [(validate.rules).string.min_len = 1]; }\r"
-	n.exits(0, trip, "schema register trips-value - --type protobuf", "version 1", "warning: the option (validate.rules).string.min_len is not declared")
+	n.exits(0, trip, "schema register trips-value - --type protobuf",
+		"version 1", "warning: the option (validate.rules).string.min_len is not declared")
 	n.exits(0, "", "schema get trips-value", "string to = 1 [(validate.rules).string.min_len = 1];")
 	n.cli("topic", "create", "trips", "-c", "confluent.value.schema.validation=true", "-c", "polylog.schema.validation=payload")
 	n.exits(0, `{"to":"Oslo"}`, "produce trips --value-schema latest")

@@ -48,7 +48,8 @@ func askCoordinator[R kmsg.Response](n *node, version int16, request kmsg.Reques
 	n.t.Helper()
 	n.eventually("the coordinator answers", func() bool {
 		for _, b := range askKafka[*kmsg.MetadataResponse](n, n.dial(n.Address("kafka", false)), 12, &kmsg.MetadataRequest{}).Brokers {
-			if found = askKafka[R](n, n.dial(fmt.Sprintf("%s:%d", b.Host, b.Port)), version, request); code(found) == 0 {
+			found = askKafka[R](n, n.dial(fmt.Sprintf("%s:%d", b.Host, b.Port)), version, request)
+			if code(found) == 0 {
 				return true
 			}
 		}
@@ -62,7 +63,10 @@ func (n *node) joinAlone(name, topic string, partitions ...int32) (joined *kmsg.
 	n.t.Helper()
 	joined = askCoordinator(n, 6, &kmsg.JoinGroupRequest{
 		Group: name, InstanceID: new("static"), SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "consumer",
-		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)}},
+		Protocols: []kmsg.JoinGroupRequestProtocol{{
+			Name:     "range",
+			Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil),
+		}},
 	}, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
 	all := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
 	askCoordinator(n, 4, &kmsg.SyncGroupRequest{
@@ -167,7 +171,8 @@ func showPartitionsWithoutCommit(n *node) {
 	n.wantLag(name, "", 11)
 	n.contains(n.cli("group", "describe", name), "no commit")
 	exported := n.api("GET", "/metrics/kafka", "")
-	n.contains(exported, `kafka_consumergroup_lag_sum{consumergroup="slow",topic="wide"} 11`, `kafka_consumergroup_current_offset_sum{consumergroup="slow",topic="wide"} 1`)
+	n.contains(exported, `kafka_consumergroup_lag_sum{consumergroup="slow",topic="wide"} 11`,
+		`kafka_consumergroup_current_offset_sum{consumergroup="slow",topic="wide"} 1`)
 	if strings.Contains(exported, `kafka_consumergroup_current_offset{consumergroup="slow",partition="1"`) {
 		n.t.Error("a partition without a commit has a committed offset")
 	}
@@ -258,7 +263,8 @@ func (n *node) inOrder(text string, parts ...string) {
 	rest := text
 	for _, part := range parts {
 		var found bool
-		if _, rest, found = strings.Cut(rest, part); !found {
+		_, rest, found = strings.Cut(rest, part)
+		if !found {
 			n.t.Fatalf("%q is missing or out of order in:\n%.8000s", part, text)
 		}
 	}
@@ -276,7 +282,8 @@ func hideNamesFromLogin(n *node) {
 	n.addUser("watcher", "monitoring")
 	for _, login := range []string{"nobody:secret", "watcher:wrong"} {
 		report := n.as(login).api("GET", "/v1/health", "")
-		if n.contains(report, `"harm": "loss"`); strings.Contains(report, "overtaken") || strings.Contains(report, "courier") {
+		n.contains(report, `"harm": "loss"`)
+		if strings.Contains(report, "overtaken") || strings.Contains(report, "courier") {
 			n.t.Errorf("%s sees names:\n%s", login, report)
 		}
 	}
@@ -304,7 +311,8 @@ func TestDeadLettersWithoutTarget(t *testing.T) {
 	n := single(t)
 	const queue = `{"name":%q,"vhost":"/","durable":true,"arguments":{"x-queue-type":"quorum","x-message-ttl":1,"x-overflow":"reject-publish",` +
 		`"x-dead-letter-exchange":"amq.direct","x-dead-letter-strategy":%q}}`
-	n.api("POST", "/v1/management/definitions", `{"queues":[`+fmt.Sprintf(queue+","+queue, "careful", "at-least-once", "careless", "at-most-once")+`]}`)
+	n.api("POST", "/v1/management/definitions",
+		`{"queues":[`+fmt.Sprintf(queue+","+queue, "careful", "at-least-once", "careless", "at-most-once")+`]}`)
 	n.enqueue("careful", "waits")
 	n.reports("dead-letters", apitypes.HarmStopped, `dead letters stay in queue "careful"`)
 	n.cli("check", "losses")

@@ -87,7 +87,8 @@ func listInternalTopicsLast(n *node) {
 
 func listShardsWithoutLoad(n *node) {
 	for _, list := range []string{n.cli("cluster", "status", "-o", "wide"), n.page("/cluster")} {
-		if n.contains(list, "measured only in a cluster"); strings.Contains(strings.ToLower(list), "written/s") {
+		n.contains(list, "measured only in a cluster")
+		if strings.Contains(strings.ToLower(list), "written/s") {
 			n.t.Errorf("a single node shows columns that it never fills:\n%.8000s", list)
 		}
 	}

@@ -54,7 +54,8 @@ func (n *node) awaitSettled() {
 func (n *node) refuses(command string, code int, texts ...string) {
 	n.t.Helper()
 	out, errs, got := n.tryCLI("", strings.Fields(command)...)
-	if n.contains(out+errs, texts...); got != code {
+	n.contains(out+errs, texts...)
+	if got != code {
 		n.t.Errorf("%s: exit code %d, want %d:\n%s", command, got, code, errs)
 	}
 }

@@ -17,7 +17,10 @@ import (
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){
-		"Kinesis routing": kinesisRouting, "FIFO rules": fifoRules, "messages in flight": messagesInFlight, "reservation": reservationHoldsConsumers,
+		"Kinesis routing":    kinesisRouting,
+		"FIFO rules":         fifoRules,
+		"messages in flight": messagesInFlight,
+		"reservation":        reservationHoldsConsumers,
 	})
 }
 
@@ -49,7 +52,8 @@ func kinesisRouting(n *node) {
 		return len(got) == len(want)
 	})
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		n.t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -101,7 +105,10 @@ func messagesInFlight(n *node) {
 			n.t.Errorf("%s: in flight is %v", m.Value.Text, m.InFlight)
 		}
 	}
-	for mark, text := range map[string]string{"in flight": n.cli("queue", "peek", "flying"), ">in flight<": n.page("/messages", "name", "flying")} {
+	for mark, text := range map[string]string{
+		"in flight":   n.cli("queue", "peek", "flying"),
+		">in flight<": n.page("/messages", "name", "flying"),
+	} {
 		if strings.Count(text, mark) != 2 {
 			n.t.Errorf("two messages should be marked in:\n%s", text)
 		}
@@ -155,7 +162,11 @@ func TestOperationOfAnotherNode(t *testing.T) {
 	if status, text := other.tryAPI(http.MethodPost, queuePath("far")+"/redrive", `{"to":"far-to"}`); status != http.StatusConflict {
 		t.Errorf("a second redrive: %d %s", status, text)
 	}
-	for _, step := range [][2]string{{"pause", apitypes.OperationPaused}, {"resume", apitypes.OperationRunning}, {"stop", apitypes.OperationStopped}} {
+	for _, step := range [][2]string{
+		{"pause", apitypes.OperationPaused},
+		{"resume", apitypes.OperationRunning},
+		{"stop", apitypes.OperationStopped},
+	} {
 		other.cli("operation", step[0], op.ID)
 		first.latestOperation(step[1])
 	}

@@ -22,7 +22,8 @@ func TestHealthReportsAnInterruptedMulti(t *testing.T) {
 			mark := &item.Put{
 				Key: item.Key{Table: table, Name: key}, Value: []byte(key), Ends: record.LogTime(time.Now().Add(time.Hour - age).UnixMilli()),
 			}
-			if _, err := broker.AwaitValueContext(t.Context(), func(done func(*item.Item, error)) { n.Broker().Items.ForceItem(nil, mark, true, done) }); err != nil {
+			_, err := broker.AwaitValueContext(t.Context(), func(done func(*item.Item, error)) { n.Broker().Items.ForceItem(nil, mark, true, done) })
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -51,7 +52,8 @@ func TestHealthComparesTheMarksOfDisconnectedNodes(t *testing.T) {
 		for _, age := range ages {
 			mark.Value = binary.AppendUvarint(mark.Value, uint64(time.Now().UnixMilli()-1000*age))
 		}
-		if _, err := broker.AwaitValueContext(t.Context(), func(done func(*item.Item, error)) { n.Broker().Items.ForceItem(nil, mark, true, done) }); err != nil {
+		_, err := broker.AwaitValueContext(t.Context(), func(done func(*item.Item, error)) { n.Broker().Items.ForceItem(nil, mark, true, done) })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -41,12 +41,14 @@ func manageSessions(n *node) {
 	n.cli("queue", "create", queue)
 	n.contains(n.cli("mqtt", "sessions", "list"), "pump/1", "valve", "connected")
 	n.contains(n.page("/mqtt-sessions"), "pump/2", queue)
-	if p := decoded[apitypes.MQTTSessions](n, n.api("GET", "/v1/mqtt/sessions?max=1&from=pump/2", "")); len(p.Sessions) != 1 || p.Next != "valve" {
+	p := decoded[apitypes.MQTTSessions](n, n.api("GET", "/v1/mqtt/sessions?max=1&from=pump/2", ""))
+	if len(p.Sessions) != 1 || p.Next != "valve" {
 		n.t.Errorf("the second page is %+v", p)
 	}
 	n.cli("mqtt", "sessions", "delete", "pump/1")
 	n.submit("/delete-mqtt-session", "name", "valve")
-	if p := decoded[apitypes.MQTTSessions](n, n.api("GET", "/v1/mqtt/sessions", "")); len(p.Sessions) != 1 || n.Broker().Queue("/", queue) != nil {
+	if p := decoded[apitypes.MQTTSessions](n, n.api("GET", "/v1/mqtt/sessions", "")); len(p.Sessions) != 1 ||
+		n.Broker().Queue("/", queue) != nil {
 		n.t.Errorf("the queue or a deleted session is left: %+v", p)
 	}
 	if status, _ := n.tryAPI("DELETE", "/v1/mqtt/sessions/valve", ""); status != http.StatusNotFound {

@@ -38,7 +38,9 @@ func trimTopics(n *node) {
 			"POST", path + "/trim", `{"before":1,"partitions":[0]}`,
 		})
 		wantStarts(1, 0)
-		n.through(by, threeWays{"/trim-topic", texts("name", name, "before", "2"), texts("topic", "trim", name, "--before", "2"), "POST", path + "/trim", `{"before":2}`})
+		n.through(by, threeWays{
+			"/trim-topic", texts("name", name, "before", "2"), texts("topic", "trim", name, "--before", "2"), "POST", path + "/trim", `{"before":2}`,
+		})
 		wantStarts(2, 1)
 	}
 }
@@ -75,7 +77,10 @@ func splitAndMerge(n *node) {
 		n.api("PUT", path, `{"type":"kinesis"}`)
 		n.wantStatus(http.StatusBadRequest, "POST", path+"/split", `{"shard":"`+first+`","hashKey":"x"}`)
 		n.wantStatus(http.StatusNotFound, "POST", path+"/split", `{"shard":"`+left+`"}`)
-		n.through(by, threeWays{"/split-shard", texts("name", name, "shard", first), texts("stream", "split", name, first), "POST", path + "/split", `{"shard":"` + first + `"}`})
+		n.through(by, threeWays{
+			"/split-shard", texts("name", name, "shard", first), texts("stream", "split", name, first),
+			"POST", path + "/split", `{"shard":"` + first + `"}`,
+		})
 		const middle = "170141183460469231731687303715884105728" // 2^127
 		if s := decoded[apitypes.Stream](n, n.api("GET", path, "")); s.OpenShards != 2 || s.Shards[2].FirstKey != middle {
 			n.t.Errorf("split through the %s: %+v", by, s)
@@ -86,7 +91,8 @@ func splitAndMerge(n *node) {
 			"POST", path + "/merge", `{"shard":"` + left + `","adjacent":"` + right + `"}`,
 		})
 		n.cli("stream", "split", name, "shardId-000000000003", "--hash-key", "1000")
-		if s := decoded[apitypes.Stream](n, n.api("GET", path, "")); len(s.Shards) != 6 || len(s.Shards[3].Parents) != 2 || s.Shards[5].FirstKey != "1000" {
+		s := decoded[apitypes.Stream](n, n.api("GET", path, ""))
+		if len(s.Shards) != 6 || len(s.Shards[3].Parents) != 2 || s.Shards[5].FirstKey != "1000" {
 			n.t.Errorf("merged through the %s: %+v", by, s)
 		}
 	}

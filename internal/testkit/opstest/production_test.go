@@ -57,11 +57,13 @@ func TestProductionCheckOfDefaults(t *testing.T) {
 	if got, want := notPassed(n.review()), "logins=failed loopback=failed replicas=failed racks=failed backup=failed clocks=unknown"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	n.contains(n.fails(1, "check", "production"), "loopback   failed", "to do: create an administrator, and then set require-login=true", "Checked 1 node.")
+	n.contains(n.fails(1, "check", "production"), "loopback   failed",
+		"to do: create an administrator, and then set require-login=true", "Checked 1 node.")
 	n.contains(n.page("/production"), "Some checks have failed", "require-login=true", "every topic and stream has")
 	const accepted = "logins,loopback,replicas,racks,backup," + ofTheMachine
 	n.contains(n.fails(6, "check", "production", "--skip", accepted), "not fully checked: clocks")
-	if r := decoded[apitypes.Review](n, n.cli("check", "production", "--skip", accepted, "--skip", "clocks", "-o", "json")); r.Status != apitypes.ReviewPassed {
+	r := decoded[apitypes.Review](n, n.cli("check", "production", "--skip", accepted, "--skip", "clocks", "-o", "json"))
+	if r.Status != apitypes.ReviewPassed {
 		t.Errorf("with the findings skipped: %+v", r)
 	}
 	n.contains(n.fails(5, "check", "production", "--skip", "rack"), `no check "rack" to skip`, "racks")
@@ -75,7 +77,8 @@ func TestProductionCheckOfDefaults(t *testing.T) {
 	n.as("watcher:pw").wantProblems("topics", `1 stream without any limit but what clients trim: "entries"`,
 		`4 topics whose settings you may not see: "by-size", "endless", "table", "weekly"`)
 	for _, path := range []string{"/v1/production-check", "/production"} {
-		if status, body := n.as("team:pw").request("http", "GET", path, ""); status != http.StatusForbidden || strings.Contains(body, "require-login") {
+		status, body := n.as("team:pw").request("http", "GET", path, "")
+		if status != http.StatusForbidden || strings.Contains(body, "require-login") {
 			t.Errorf("%s answers a team with %d: %.300s", path, status, body)
 		}
 	}
@@ -172,8 +175,12 @@ func TestProductionCheckOfACluster(t *testing.T) {
 		return code == 0
 	})
 
-	gateway := startSecured(t, bucket, "", first.invitation(), func(c *config.Config) { c.Cluster.Gateway, c.RequireLogin, c.Insecure = true, false, true })
-	second.eventually("another node's settings are found", func() bool { return notPassed(second.review()) == "logins=failed loopback=failed" })
+	gateway := startSecured(t, bucket, "", first.invitation(), func(c *config.Config) {
+		c.Cluster.Gateway, c.RequireLogin, c.Insecure = true, false, true
+	})
+	second.eventually("another node's settings are found", func() bool {
+		return notPassed(second.review()) == "logins=failed loopback=failed"
+	})
 	second.wantProblems("logins", "node 4: insecure is on, so any machine may do everything without a login")
 	gateway.Stop()
 	second.eventually("nothing passes for the stopped node", func() bool {

@@ -39,11 +39,13 @@ func TestCopyingAQueueChangesNoMessage(t *testing.T) {
 	for i := range min(len(got), len(want)) {
 		got[i].ReceiptHandle = want[i].ReceiptHandle
 	}
-	if len(got) != 3 || !reflect.DeepEqual(got, want) || got[0].Attributes.MessageGroupID != "g" || got[0].MessageAttributes["n"]["DataType"] != "Number" {
+	if len(got) != 3 || !reflect.DeepEqual(got, want) || got[0].Attributes.MessageGroupID != "g" ||
+		got[0].MessageAttributes["n"]["DataType"] != "Number" {
 		t.Errorf("received %.200v, want %.200v", got, want)
 	}
 
-	source.api("POST", "/v1/queues/work/messages", `[{"value":null,"key":""},{"value":"","headers":[{"name":"a"},{"name":"a","value":""}]}`+strings.Repeat(`,{"value":"m"}`, 600)+`]`)
+	source.api("POST", "/v1/queues/work/messages",
+		`[{"value":null,"key":""},{"value":"","headers":[{"name":"a"},{"name":"a","value":""}]}`+strings.Repeat(`,{"value":"m"}`, 600)+`]`)
 	source.api("POST", "/v1/management/exchanges/%2F/amq.default/publish",
 		`{"routing_key":"work","payload":"p","payload_encoding":"string","properties":{"priority":7,"headers":{"count":3}}}`)
 	n.cli(strings.Fields("queue copy work" + from)...)
@@ -53,7 +55,8 @@ func TestCopyingAQueueChangesNoMessage(t *testing.T) {
 	if got := peek(n); len(got) != 603 || !reflect.DeepEqual(got, peek(source)) {
 		t.Errorf("the %d copies differ from the originals", len(got))
 	}
-	n.contains(n.as("guest:guest").api("POST", "/api/queues/%2F/work/get", `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`), `"priority":7`)
+	n.contains(n.as("guest:guest").api("POST", "/api/queues/%2F/work/get",
+		`{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`), `"priority":7`)
 
 	n.cli("queue", "purge", "work")
 	// The properties say expiration 1, but only a copy goes by them.

@@ -68,7 +68,8 @@ func TestARuleThatMatchesNothingIsPointedOut(t *testing.T) {
 // alarms returns the warnings about the objects whose names begin with a prefix, and a line for each.
 func (n *node) alarms(prefix string) (found []apitypes.Finding, lines []string) {
 	n.t.Helper()
-	for _, c := range decoded[apitypes.Health](n, n.api("GET", "/v1/health?checks=queues,lag,losses,dead-letters,flows&max-lag=1ms", "")).Checks {
+	for _, c := range decoded[apitypes.Health](n,
+		n.api("GET", "/v1/health?checks=queues,lag,losses,dead-letters,flows&max-lag=1ms", "")).Checks {
 		for _, f := range c.Findings {
 			if strings.HasPrefix(f.Object.Name, prefix) || f.Code == "UNKNOWN" {
 				found, lines = append(found, f), append(lines, strings.TrimSpace(f.Object.Name+" "+f.Code+" "+f.Cause))
@@ -85,7 +86,8 @@ func (n *node) raises(prefix string, want ...string) (text string) {
 	var last []apitypes.Finding
 	n.eventually(fmt.Sprintf("the alarms are %q", want), func() bool {
 		found, lines := n.alarms(prefix)
-		if text = fmt.Sprintf("%+v", found); !slices.Equal(lines, before) {
+		text = fmt.Sprintf("%+v", found)
+		if !slices.Equal(lines, before) {
 			n.t.Logf("the alarms of %s: %q", prefix, lines)
 		}
 		before, last = lines, found

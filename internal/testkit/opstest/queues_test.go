@@ -112,7 +112,11 @@ func queueLifecycle(n *node) {
 			n.queueHolds(q, "b", "c")
 		})
 	for body, want := range map[string]int{
-		`{"max-length":"9","rate-limit":"x"}`: 400, `{"colour":"red"}`: 400, `{"dead-letter-target":"none"}`: 404, `{"max-in-flight":"4294967297"}`: 400, `{}`: 400,
+		`{"max-length":"9","rate-limit":"x"}`: 400,
+		`{"colour":"red"}`:                    400,
+		`{"dead-letter-target":"none"}`:       404,
+		`{"max-in-flight":"4294967297"}`:      400,
+		`{}`:                                  400,
 	} {
 		if status, text := n.tryAPI("PATCH", queuePath(prefix+"api"), `{"settings":`+body+`}`); status != want {
 			n.t.Errorf("%s: %d %s", body, status, text)
@@ -159,7 +163,8 @@ func sqsSettings(n *node) {
 		},
 		func(q string) {
 			n.api("PUT", queuePath(q+"-failed"), `{"type":"sqs"}`)
-			n.api("PUT", queuePath(q), `{"type":"sqs","settings":{"delivery-limit":"2","dead-letter-target":"`+q+`-failed","MessageRetentionPeriod":"3600"}}`)
+			n.api("PUT", queuePath(q),
+				`{"type":"sqs","settings":{"delivery-limit":"2","dead-letter-target":"`+q+`-failed","MessageRetentionPeriod":"3600"}}`)
 		},
 		func(q string) {
 			n.hasQueueSettings(q, "delivery-limit", "2", "dead-letter-target", q+"-failed", "retention", "1h", "visibility-timeout", "30s")
@@ -299,7 +304,11 @@ func steerRedrive(n *node) {
 		if status, text := n.tryAPI("POST", queuePath(q)+"/redrive", `{"to":"`+q+`-to"}`); status != http.StatusConflict {
 			n.t.Errorf("a second redrive: %d %s", status, text)
 		}
-		for _, step := range [][2]string{{"pause", apitypes.OperationPaused}, {"resume", apitypes.OperationRunning}, {"stop", apitypes.OperationStopped}} {
+		for _, step := range [][2]string{
+			{"pause", apitypes.OperationPaused},
+			{"resume", apitypes.OperationRunning},
+			{"stop", apitypes.OperationStopped},
+		} {
 			do(id, step[0])
 			n.latestOperation(step[1])
 		}

@@ -54,7 +54,12 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 	n.api("POST", "/v1/queues/jobs/messages", "newer")
 	run(n, "backup now")
 
-	values := map[string]string{"BUCKET": "file://" + folder, "TIMELINE": cut.Timeline, "TIME": cut.Time.Format(time.RFC3339Nano), "LOGIN": "guest:guest"}
+	values := map[string]string{
+		"BUCKET":   "file://" + folder,
+		"TIMELINE": cut.Timeline,
+		"TIME":     cut.Time.Format(time.RFC3339Nano),
+		"LOGIN":    "guest:guest",
+	}
 	expand := func(command string) string {
 		return os.Expand(command, func(name string) string { return values[name] })
 	}
@@ -74,7 +79,9 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 
 	n.api("POST", "/v1/topics/orders/records", `[{"value":"fourth"}]`)
 	for command, want := range map[string]string{
-		"consume --exit orders": "first\nsecond\nthird\nfourth\n", "consume --group billing --num 1 orders": "second\n", "consume --group billing --num 1 other": "third\n",
+		"consume --exit orders":                  "first\nsecond\nthird\nfourth\n",
+		"consume --group billing --num 1 orders": "second\n",
+		"consume --group billing --num 1 other":  "third\n",
 	} {
 		if got := run(n, command); got != want {
 			t.Errorf("%s prints %q, want %q", command, got, want)
@@ -95,7 +102,9 @@ func TestEmptyVolumeWithTheOldBucketIsReported(t *testing.T) {
 	original := startNode(t, "", sameBucket)
 	original.cli("backup", "now")
 	empty := startNode(t, "", sameBucket)
-	empty.eventually("the metric is set", func() bool { return strings.Contains(empty.api("GET", "/metrics", ""), "\npolylog_backup_foreign 1\n") })
+	empty.eventually("the metric is set", func() bool {
+		return strings.Contains(empty.api("GET", "/metrics", ""), "\npolylog_backup_foreign 1\n")
+	})
 	empty.contains(empty.fails(1, "check", "backup"), "another cluster's backup", "--restore-from")
 	original.contains(original.api("GET", "/metrics", ""), "\npolylog_backup_foreign 0\n")
 }

@@ -34,7 +34,8 @@ func TestRulesForTopicsWarnOfExchanges(t *testing.T) {
 	healthy(false)
 	run("undeny app delete --topic events", "")
 	healthy(true)
-	page := n.submit("/put-acl", "principal", "app", "permission", "deny", "operation", "read", "resource", "topic", "pattern", "prefixed", "name", "ev", "host", "*")
+	page := n.submit("/put-acl", "principal", "app", "permission", "deny", "operation", "read",
+		"resource", "topic", "pattern", "prefixed", "name", "ev", "host", "*")
 	if !strings.Contains(page, "makes SNS refuse") {
 		t.Errorf("the console does not warn: %s", page)
 	}

@@ -11,12 +11,22 @@ import (
 func TestSafeguards(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){
-		"unknown parameters": unknownParameters, "trim needs keep": trimNeedsKeep, "a topic is not a stream": topicIsNotStream,
-		"dead-letter permissions": deadLetterPermissions, "purge all": purgeAll, "missing binding": missingBinding,
-		"transient default": transientDefault, "topic commands take a stream's name": topicCommandsOnStream,
-		"empty selectors": emptySelectors, "group denials": groupDenials, "settings denial": settingsDenial, "redrive to a full queue": redriveToFullQueue,
-		"retry after repartitioning": retryAfterRepartitioning, "console outcomes": consoleOutcomes,
-		"emptied context": emptiedContext, "write-only user": writeOnlyUser,
+		"unknown parameters":                  unknownParameters,
+		"trim needs keep":                     trimNeedsKeep,
+		"a topic is not a stream":             topicIsNotStream,
+		"dead-letter permissions":             deadLetterPermissions,
+		"purge all":                           purgeAll,
+		"missing binding":                     missingBinding,
+		"transient default":                   transientDefault,
+		"topic commands take a stream's name": topicCommandsOnStream,
+		"empty selectors":                     emptySelectors,
+		"group denials":                       groupDenials,
+		"settings denial":                     settingsDenial,
+		"redrive to a full queue":             redriveToFullQueue,
+		"retry after repartitioning":          retryAfterRepartitioning,
+		"console outcomes":                    consoleOutcomes,
+		"emptied context":                     emptiedContext,
+		"write-only user":                     writeOnlyUser,
 	})
 }
 
@@ -78,7 +88,9 @@ func deadLetterPermissions(n *node) {
 		n.api("PUT", "/v1/users/tuner/permission", c.permission)
 		n.as("tuner:secret").submit("/alter-queue", "name", "source-amqp", "setting", "max-length", "value", "5")
 		for _, f := range [][3]string{
-			{"source-amqp", "dead-letter-target", "private"}, {"source-sqs", "dead-letter-target", "private"}, {"source-sqs", "RedrivePolicy", policy},
+			{"source-amqp", "dead-letter-target", "private"},
+			{"source-sqs", "dead-letter-target", "private"},
+			{"source-sqs", "RedrivePolicy", policy},
 		} {
 			if status, _ := n.as("tuner:secret").trySubmit("/alter-queue", "name", f[0], "setting", f[1], "value", f[2]); status != c.want {
 				n.t.Errorf("%v with %s: status %d, want %d", f, c.permission, status, c.want)
@@ -100,7 +112,9 @@ func purgeAll(n *node) {
 	n.contains(note, "not purged: 2 messages")
 	n.contains(n.cli("queue", "purge", "emptied", "--all"), "purged of 2 messages")
 	n.aws("AmazonSQS.SendMessage", queue+`"MessageBody":"delayed again","DelaySeconds":900}`)
-	n.eventually("the console offers to delete all", func() bool { return strings.Contains(n.page("/queue", "name", "emptied"), `name="all"`) })
+	n.eventually("the console offers to delete all", func() bool {
+		return strings.Contains(n.page("/queue", "name", "emptied"), `name="all"`)
+	})
 	n.contains(n.submit("/purge", "name", "emptied", "all", "yes"), "1 message deleted")
 	n.eventually("the queue is empty", func() bool {
 		q := decoded[apitypes.Queue](n, n.api("GET", "/v1/queues/emptied", ""))
@@ -199,7 +213,10 @@ func retryAfterRepartitioning(n *node) {
 	const body = `[{"key":"a"},{"key":"b"},{"key":"c"},{"key":"d"},{"key":"e"},{"key":"f"}]`
 	n.cli("stream", "create", "halved", "--type", "kinesis", "--shards", "1")
 	n.cli("topic", "create", "grown", "-p", "2")
-	for name, change := range map[string]string{"halved": "stream split halved shardId-000000000000", "grown": "topic alter grown --partitions 5"} {
+	for name, change := range map[string]string{
+		"halved": "stream split halved shardId-000000000000",
+		"grown":  "topic alter grown --partitions 5",
+	} {
 		send := func(key string) []apitypes.ProducedRecord {
 			return n.ingest("/v1/topics/"+name+"/records", "application/json", body, "Idempotency-Key", key)
 		}

@@ -90,7 +90,8 @@ func recordsByID(n *node) {
 	}
 	n.contains(n.cli("consume", "sales", "-e", "-f", "%v{hex} "), "0214 ", "28040278 ")
 	n.eventually("the follower has both records", func() bool { return strings.Contains(n.page("/messages", "name", "sales"), second) })
-	n.contains(n.page("/messages", "name", "sales", "one", "0/0", "find", "$.total<15"), first, `"a"`, "1 message.", "version 1 of sales-value")
+	n.contains(n.page("/messages", "name", "sales", "one", "0/0", "find", "$.total<15"),
+		first, `"a"`, "1 message.", "version 1 of sales-value")
 }
 
 func schemaFilesAsSaved(n *node) {
@@ -166,7 +167,9 @@ func TestSchemaImportAgain(t *testing.T) {
 	source.cli("schema", "config", "kept", "--compatibility", "FULL")
 	target.cli("schema", "import", address+"/v1/registry")
 	source.exits(0, `"string"`, "schema register brief - --type avro")
-	for _, step := range []string{"delete gone", "delete gone --permanent", "delete brief", "delete brief --permanent", "config kept --reset"} {
+	for _, step := range []string{
+		"delete gone", "delete gone --permanent", "delete brief", "delete brief --permanent", "config kept --reset",
+	} {
 		source.exits(0, "", "schema "+step)
 	}
 	target.exits(0, "", "schema import "+address+"/v1/registry", "1 setting changed", "version 1 of gone is not in the source")
@@ -196,7 +199,8 @@ func TestSchemaImportConverges(t *testing.T) {
 	converges := func(flags string) {
 		t.Helper()
 		target.exits(0, "", "schema import "+url+flags, "the registry is read-only")
-		if got, want := target.cli("schema", "export"), source.cli("schema", "export"); got != want || !strings.Contains(got, `"alias"`) || !strings.Contains(got, `"frozen"`) {
+		got, want := target.cli("schema", "export"), source.cli("schema", "export")
+		if got != want || !strings.Contains(got, `"alias"`) || !strings.Contains(got, `"frozen"`) {
 			t.Errorf("the copy is\n%s\nand its source\n%s", got, want)
 		}
 		target.exits(0, "", "schema import "+url+flags, "0 versions imported", "0 removed, 0 settings changed")
@@ -205,7 +209,8 @@ func TestSchemaImportConverges(t *testing.T) {
 	send("POST", "/associations", fmt.Sprintf(frozen, "float"))
 	change(`register a-size - --type avro < {"type":"enum","name":"Size","symbols":["S"]}`,
 		`register sizes - --type avro -r Size=a-size < {"type":"array","items":"Size"}`, `register kept - --type avro < "int"`,
-		"config old --alias kept", "config :.empty: --compatibility NONE --mode READONLY", "config --compatibility FULL", "config --mode READONLY_OVERRIDE")
+		"config old --alias kept", "config :.empty: --compatibility NONE --mode READONLY",
+		"config --compatibility FULL", "config --mode READONLY_OVERRIDE")
 	converges("")
 	change("config --mode READWRITE", "delete sizes", "delete sizes --permanent", "delete a-size", "delete a-size --permanent",
 		"config old --reset", `register old - --type avro < "long"`, "config new --alias kept", "config --compatibility FORWARD")

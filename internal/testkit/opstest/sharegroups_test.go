@@ -46,12 +46,18 @@ func askKafka[R kmsg.Response](n *node, c net.Conn, version int16, req kmsg.Requ
 func (n *node) rejectFirstRecord(group, topic string) {
 	n.t.Helper()
 	const member, reject = "AAAAAAAAAAAAAAAAAAAAAQ", 3
-	cluster := askKafka[*kmsg.MetadataResponse](n, n.dial(n.Address("kafka", false)), 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	cluster := askKafka[*kmsg.MetadataResponse](n, n.dial(n.Address("kafka", false)), 12, &kmsg.MetadataRequest{
+		Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}},
+	})
 	var leader net.Conn
 	var all []net.Conn
 	for _, b := range cluster.Brokers { // all but the coordinator refuse the heartbeats
 		c := n.dial(net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-		askKafka[kmsg.Response](n, c, 1, &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: member, SubscribedTopicNames: []string{topic}})
+		askKafka[kmsg.Response](n, c, 1, &kmsg.ShareGroupHeartbeatRequest{
+			GroupID:              group,
+			MemberID:             member,
+			SubscribedTopicNames: []string{topic},
+		})
 		all = append(all, c)
 		if b.NodeID == cluster.Topics[0].Partitions[0].Leader {
 			leader = c
@@ -64,7 +70,8 @@ func (n *node) rejectFirstRecord(group, topic string) {
 	}
 	n.eventually("the record is acquired", func() bool {
 		got := askKafka[*kmsg.ShareFetchResponse](n, leader, 1, fetch)
-		if fetch.ShareSessionEpoch++; got.ErrorCode != 0 {
+		fetch.ShareSessionEpoch++
+		if got.ErrorCode != 0 {
 			n.t.Fatalf("fetching the record: %+v", got)
 		}
 		return len(got.Topics) > 0 && len(got.Topics[0].Partitions) > 0 && len(got.Topics[0].Partitions[0].AcquiredRecords) > 0
@@ -72,7 +79,10 @@ func (n *node) rejectFirstRecord(group, topic string) {
 	batches := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{reject}}}
 	acked := askKafka[*kmsg.ShareAcknowledgeResponse](n, leader, 1, &kmsg.ShareAcknowledgeRequest{
 		GroupID: &group, MemberID: new(member), ShareSessionEpoch: -1,
-		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: batches}}}},
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{
+			TopicID:    id,
+			Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: batches}},
+		}},
 	})
 	for _, c := range all {
 		askKafka[kmsg.Response](n, c, 1, &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: member, MemberEpoch: -1})

@@ -24,7 +24,8 @@ func TestSilentShards(t *testing.T) {
 	n.contains(n.page("/groups"), "No groups yet")
 	n.contains(n.api("GET", "/metrics/kafka", ""), `kafka_topic_partition_current_offset{partition="0",topic="orders"} 1`)
 	n.page("/dead-letters")
-	n.as("guest:guest").api("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"mails","payload":"one","payload_encoding":"string","properties":{}}`)
+	n.as("guest:guest").api("POST", "/api/exchanges/%2F/amq.default/publish",
+		`{"routing_key":"mails","payload":"one","payload_encoding":"string","properties":{}}`)
 	n.eventually("the gateway counts the message", func() bool {
 		return strings.Contains(n.as("guest:guest").api("GET", "/api/overview", ""), `"messages_ready":1`)
 	})
@@ -70,7 +71,8 @@ var silentChecks = map[string]func(*node){
 	"page of a queue":      unavailable("/queue?name=mails"),
 	"groups":               unavailable("/v1/groups"),
 	"management API": func(n *node) {
-		if list := n.as("guest:guest").api("GET", "/api/queues", ""); !strings.Contains(list, `"state":"down"`) || strings.Contains(list, "messages") {
+		list := n.as("guest:guest").api("GET", "/api/queues", "")
+		if !strings.Contains(list, `"state":"down"`) || strings.Contains(list, "messages") {
 			n.t.Errorf("the queues are %s", list)
 		}
 	},
@@ -81,7 +83,8 @@ var silentChecks = map[string]func(*node){
 		n.contains(n.as("guest:guest").api("GET", "/api/vhosts", ""), `"messages_ready":0`, `"polylog_queues_down":`)
 	},
 	"metrics": func(n *node) {
-		if page := n.api("GET", "/metrics/kafka", ""); strings.Contains(page, "current_offset{") || !strings.Contains(page, "kafka_topic_partitions{") {
+		page := n.api("GET", "/metrics/kafka", "")
+		if strings.Contains(page, "current_offset{") || !strings.Contains(page, "kafka_topic_partitions{") {
 			n.t.Errorf("the metrics are:\n%s", page)
 		}
 	},

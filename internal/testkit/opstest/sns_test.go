@@ -28,7 +28,13 @@ func (n *node) publishSNS(topic, body, kind string) {
 
 func TestSNS(t *testing.T) {
 	t.Parallel()
-	everywhere(t, map[string]func(*node){"front ends": manageSNS, "definitions": defineSNS, "bindings": compareSNSBindings, "refusals": refuseSNS, "dry run": refuseInDryRun})
+	everywhere(t, map[string]func(*node){
+		"front ends":  manageSNS,
+		"definitions": defineSNS,
+		"bindings":    compareSNSBindings,
+		"refusals":    refuseSNS,
+		"dry run":     refuseInDryRun,
+	})
 }
 
 func manageSNS(n *node) {
@@ -44,11 +50,16 @@ func manageSNS(n *node) {
 			"PATCH", path, `{"tags":{"team":"a=b"}}`,
 		})
 		n.through(by, threeWays{
-			"/subscribe", texts("name", name, "queue", name, "raw", "true", "filter", paid), texts("sns", "subscribe", name, name, "--raw", "--filter", paid),
-			"POST", path + "/subscriptions", fmt.Sprintf(`{"queue":%q,"attributes":{"RawMessageDelivery":"true","FilterPolicy":%q}}`, name, paid),
+			"/subscribe",
+			texts("name", name, "queue", name, "raw", "true", "filter", paid),
+			texts("sns", "subscribe", name, name, "--raw", "--filter", paid),
+			"POST",
+			path + "/subscriptions",
+			fmt.Sprintf(`{"queue":%q,"attributes":{"RawMessageDelivery":"true","FilterPolicy":%q}}`, name, paid),
 		})
 		before := n.snsTopic(name)
-		if s := before.Subscriptions; !maps.Equal(before.Tags, map[string]string{"team": "a=b"}) || len(s) != 1 || !s[0].Raw() || s[0].Filter() != paid {
+		s := before.Subscriptions
+		if !maps.Equal(before.Tags, map[string]string{"team": "a=b"}) || len(s) != 1 || !s[0].Raw() || s[0].Filter() != paid {
 			n.t.Fatalf("through the %s: %+v", by, before)
 		}
 		n.contains(n.page("/exchange", "name", name), "and SNS topic", paid, "Raw", "a=b", "by filter policy")
@@ -59,26 +70,36 @@ func manageSNS(n *node) {
 		n.publishSNS(name, "unwanted", "lost")
 
 		n.through(by, threeWays{
-			"/alter-subscription", texts("name", name, "subscription", before.Subscriptions[0].ID, "raw", "false", "filter", nested, "scope", "MessageBody"),
+			"/alter-subscription",
+			texts("name", name, "subscription", before.Subscriptions[0].ID, "raw", "false", "filter", nested, "scope", "MessageBody"),
 			texts("sns", "alter-subscription", name, name, "--raw=false", "--filter", nested, "--filter-scope", "body"),
-			"PATCH", one, fmt.Sprintf(`{"attributes":{"RawMessageDelivery":"false","FilterPolicyScope":"MessageBody","FilterPolicy":%q}}`, nested),
+			"PATCH",
+			one,
+			fmt.Sprintf(`{"attributes":{"RawMessageDelivery":"false","FilterPolicyScope":"MessageBody","FilterPolicy":%q}}`, nested),
 		})
 		if s := n.snsTopic(name).Subscriptions[0]; s.ID != before.Subscriptions[0].ID || s.Raw() || !s.FiltersBody() || s.Filter() != nested {
 			n.t.Errorf("changed through the %s: %+v", by, s)
 		}
 		n.through(by, threeWays{
-			"/alter-subscription", texts("name", name, "subscription", name, "raw", "false"), texts("sns", "alter-subscription", name, name, "--no-filter"),
-			"PATCH", one, `{"attributes":{"FilterPolicy":""}}`,
+			"/alter-subscription",
+			texts("name", name, "subscription", name, "raw", "false"),
+			texts("sns", "alter-subscription", name, name, "--no-filter"),
+			"PATCH",
+			one,
+			`{"attributes":{"FilterPolicy":""}}`,
 		})
 		if s := n.snsTopic(name).Subscriptions[0]; s.Filter() != "" {
 			n.t.Errorf("the filter stays, through the %s: %+v", by, s)
 		}
-		n.through(by, threeWays{"/unsubscribe", texts("name", name, "subscription", name), texts("sns", "unsubscribe", name, name), "DELETE", one, ""})
+		n.through(by, threeWays{
+			"/unsubscribe", texts("name", name, "subscription", name), texts("sns", "unsubscribe", name, name), "DELETE", one, "",
+		})
 		n.wantStatus(http.StatusNotFound, "DELETE", one, "")
 		n.through(by, threeWays{"/delete-exchange", texts("name", name), texts("sns", "delete", name), "DELETE", path, ""})
 		n.wantStatus(http.StatusNotFound, "GET", path, "")
 	}
-	n.contains(n.api("GET", "/metrics", ""), "polylog_sns_published_total 9\n", "polylog_sns_delivered_total 3\n", "polylog_sns_filtered_total 6\n")
+	n.contains(n.api("GET", "/metrics", ""), "polylog_sns_published_total 9\n",
+		"polylog_sns_delivered_total 3\n", "polylog_sns_filtered_total 6\n")
 }
 
 func refuseSNS(n *node) {
@@ -102,7 +123,8 @@ func refuseSNS(n *node) {
 	n.api("PUT", "/v1/users/reader/permission", `{"read":".*"}`)
 	n.cli("sns", "subscribe", "news", "inbox")
 	for _, route := range texts("/subscribe", "/alter-subscription", "/unsubscribe", "/alter-sns-topic") {
-		if status, _ := n.as("reader:pw").trySubmit(route, "name", "news", "queue", "inbox", "subscription", "inbox", "raw", "true"); status != http.StatusForbidden {
+		status, _ := n.as("reader:pw").trySubmit(route, "name", "news", "queue", "inbox", "subscription", "inbox", "raw", "true")
+		if status != http.StatusForbidden {
 			n.t.Errorf("%s by a reader: status %d", route, status)
 		}
 	}
@@ -121,7 +143,8 @@ func defineSNS(n *node) {
 	}
 	n.cli("vhost", "create", "first")
 	n.cli("vhost", "create", "second")
-	n.contains(run(file, "first", "--dry-run"), "SNS topic 'payments.fifo' in vhost 'first': missing", "subscription of queue 'ledger.fifo'", "0 definitions as on")
+	n.contains(run(file, "first", "--dry-run"), "SNS topic 'payments.fifo' in vhost 'first': missing",
+		"subscription of queue 'ledger.fifo'", "0 definitions as on")
 	n.wantStatus(http.StatusNotFound, "GET", "/v1/sns-topics/payments.fifo?tenant=first", "")
 	run(file, "first")
 	want, exported := n.snsTopic("payments.fifo?tenant=first"), n.cli("definitions", "export", "--vhost", "first")
@@ -135,7 +158,8 @@ func defineSNS(n *node) {
 		}
 	}
 	run(exported, "second")
-	if want.Tenant = "second"; !reflect.DeepEqual(n.snsTopic("payments.fifo?tenant=second"), want) {
+	want.Tenant = "second"
+	if !reflect.DeepEqual(n.snsTopic("payments.fifo?tenant=second"), want) {
 		n.t.Errorf("the export of %+v gives %+v", want, n.snsTopic("payments.fifo?tenant=second"))
 	}
 
@@ -148,7 +172,8 @@ func defineSNS(n *node) {
 	}
 	out, _, code := n.tryCLI(`{"sns_topics":[{"name":"t"}],"sqs_queues":[{"name":"q"}],
 		"sns_subscriptions":[{"topic":"t","queue":"q","attributes":{"FilterPolicy":{"a":1}}}]}`, "definitions", "import", "-", "--dry-run")
-	if n.contains(out, "must be an object or an array"); code == 0 {
+	n.contains(out, "must be an object or an array")
+	if code == 0 {
 		n.t.Error("the dry run accepts an invalid filter")
 	}
 }
@@ -194,11 +219,14 @@ func refuseInDryRun(n *node) {
 	} {
 		out, _, dry := n.tryCLI("{"+file+"}", "definitions", "import", "-", "--dry-run")
 		_, _, imported := n.tryCLI("{"+file+"}", "definitions", "import", "-")
-		if n.contains(out, reason); dry == 0 || imported == 0 {
+		n.contains(out, reason)
+		if dry == 0 || imported == 0 {
 			n.t.Errorf("%s: the dry run exits with %d, and the import with %d", file, dry, imported)
 		}
 	}
-	if out, _, code := n.tryCLI(`{"vhosts": [{"name": "next"}], "sns_topics": [{"name": "t", "vhost": "next"}]}`, "definitions", "import", "-", "--dry-run"); code != 0 {
+	out, _, code := n.tryCLI(`{"vhosts": [{"name": "next"}], "sns_topics": [{"name": "t", "vhost": "next"}]}`,
+		"definitions", "import", "-", "--dry-run")
+	if code != 0 {
 		n.t.Errorf("a vhost of the file counts as unknown: %s", out)
 	}
 }

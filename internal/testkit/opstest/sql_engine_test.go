@@ -102,7 +102,10 @@ func sqlReadsCommitted(n *node) {
 // to a topic's partition 0. The node must lead all shards.
 func (n *node) transact(topic string, outcomes ...string) {
 	c, id := n.dial(n.Address("kafka", false)), "writer of "+topic
-	producer := askKafka[*kmsg.InitProducerIDResponse](n, c, 2, &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 600_000})
+	producer := askKafka[*kmsg.InitProducerIDResponse](n, c, 2, &kmsg.InitProducerIDRequest{
+		TransactionalID:          &id,
+		TransactionTimeoutMillis: 600_000,
+	})
 	for sequence, outcome := range outcomes {
 		n.eventually("the transaction has begun", func() bool {
 			return askKafka[*kmsg.AddPartitionsToTxnResponse](n, c, 3, &kmsg.AddPartitionsToTxnRequest{
@@ -112,13 +115,19 @@ func (n *node) transact(topic string, outcomes ...string) {
 		})
 		var b record.Builder
 		h := record.Template(record.None)
-		h.ProducerID, h.ProducerEpoch, h.BaseSequence, h.Attributes = producer.ProducerID, producer.ProducerEpoch, int32(sequence), 0x10 // transactional
+		// Transactional.
+		h.ProducerID, h.ProducerEpoch, h.BaseSequence, h.Attributes = producer.ProducerID, producer.ProducerEpoch, int32(sequence), 0x10
 		b.Reset(h)
 		b.Add(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(`{"n":` + string(rune('0'+sequence)) + `}`)})
 		batch, err := b.Batch()
-		produced := askKafka[*kmsg.ProduceResponse](n, c, 9, &kmsg.ProduceRequest{TransactionID: &id, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
-			{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
-		}})
+		produced := askKafka[*kmsg.ProduceResponse](n, c, 9, &kmsg.ProduceRequest{
+			TransactionID: &id,
+			Acks:          -1,
+			TimeoutMillis: 60_000,
+			Topics: []kmsg.ProduceRequestTopic{
+				{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+			},
+		})
 		if code := produced.Topics[0].Partitions[0].ErrorCode; err != nil || code != 0 {
 			n.t.Fatalf("producing: %v, error code %d", err, code)
 		}

@@ -49,7 +49,9 @@ func TestWithoutObjectStorage(t *testing.T) {
 		n.contains(n.cli("check", noun), "no object storage")
 	}
 	n.contains(n.page("/storage"), "no object storage")
-	for _, command := range []string{"tier verify", "tier verify --read", "tier take-over", "backup list", "backup now", "backup verify", "backup resume"} {
+	for _, command := range []string{
+		"tier verify", "tier verify --read", "tier take-over", "backup list", "backup now", "backup verify", "backup resume",
+	} {
 		n.contains(n.fails(5, strings.Fields(command)...), "tier.url")
 	}
 	for _, form := range []string{"/verify-tier", "/take-over", "/back-up", "/verify-backup", "/resume-restored"} {
@@ -84,7 +86,8 @@ func TestBucketNotInEffect(t *testing.T) {
 // wantNoWait checks that 'backup now' fails with a cause, without waiting through it first.
 func (n *node) wantNoWait(cause string) {
 	n.t.Helper()
-	if out := n.fails(5, "backup", "now"); !strings.Contains(out, cause) || strings.Contains(out, "keeps trying") || strings.Count(out, "waiting") > 1 {
+	out := n.fails(5, "backup", "now")
+	if !strings.Contains(out, cause) || strings.Contains(out, "keeps trying") || strings.Count(out, "waiting") > 1 {
 		n.t.Errorf("backup now prints:\n%s", out)
 	}
 }
@@ -206,7 +209,8 @@ func verifyTieredObjects(n *node, folder string) {
 		n.must(os.WriteFile(file, changed, 0o600))
 	}
 	n.cli("tier", "verify") // the size is right
-	n.contains(n.fails(1, "tier", "verify", "--read"), "0 missing, 1 damaged", "0-0", "old, partition 0", "polylog topic trim old -p 0 --before 1")
+	n.contains(n.fails(1, "tier", "verify", "--read"), "0 missing, 1 damaged", "0-0",
+		"old, partition 0", "polylog topic trim old -p 0 --before 1")
 	n.cli("tier", "verify")
 	n.contains(n.fails(1, "check", "tier"), "a verification has found")
 
@@ -221,7 +225,8 @@ func verifyTieredObjects(n *node, folder string) {
 	}
 	n.contains(n.fails(1, "tier", "verify", "--read"), "1 missing, 0 damaged", "-moved")
 	n.contains(n.submit("/verify-tier"), "The bucket lacks 1 of 1 tiered object")
-	if r := decoded[apitypes.TierReport](n, n.api("POST", "/v1/tier/verify", "")); r.OK || len(r.Missing) != 1 || len(r.Unknown) != len(files) {
+	r := decoded[apitypes.TierReport](n, n.api("POST", "/v1/tier/verify", ""))
+	if r.OK || len(r.Missing) != 1 || len(r.Unknown) != len(files) {
 		n.t.Errorf("the API reports %+v", r)
 	}
 
@@ -246,9 +251,15 @@ func verifyReleasedObjects(n *node, folder, timeline string) {
 	n.api("DELETE", "/v1/topics/old?permanent=true", "")
 	n.eventually("the object is released", func() bool { return n.tier().Objects == 0 })
 	n.must(os.RemoveAll(filepath.Join(folder, timeline, "data")))
-	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "deleted after the cut", "can be restored, but")
+	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)),
+		"deleted after the cut", "can be restored, but")
 	restored := startNode(n.t, "", func(c *config.Config) {
-		c.Restore = config.Restore{From: "file://" + folder, Mode: config.RestoreCopy, Timeline: cut.Timeline, At: cut.Time.Format(apitypes.CutTimeLayout)}
+		c.Restore = config.Restore{
+			From:     "file://" + folder,
+			Mode:     config.RestoreCopy,
+			Timeline: cut.Timeline,
+			At:       cut.Time.Format(apitypes.CutTimeLayout),
+		}
 	})
 	restored.contains(restored.fails(1, "check", "tier"), "missing or damaged objects (1)")
 	n.cli("backup", "now")
@@ -265,7 +276,8 @@ func backUpAndVerify(n *node, folder string) {
 	n.contains(n.submit("/back-up"), "is in the bucket")
 	listing{"/v1/backup", "/storage", []string{"backup", "status"}}.shows(n, true, cut.Timeline, "set backup.key-file")
 	n.contains(n.fails(1, "check", "backup"), "not encrypted")
-	if r := decoded[apitypes.BackupReport](n, n.cli("backup", "verify", "--at", at, "-o", "json")); !r.OK || r.Objects == 0 || r.Cut.Time.After(cut.Time) {
+	r := decoded[apitypes.BackupReport](n, n.cli("backup", "verify", "--at", at, "-o", "json"))
+	if !r.OK || r.Objects == 0 || r.Cut.Time.After(cut.Time) {
 		n.t.Errorf("the cut %+v has the report %+v", cut, r)
 	}
 	n.contains(n.fails(4, "backup", "verify", "--at", "2001-01-01T00:00:00Z"), "the oldest is from")

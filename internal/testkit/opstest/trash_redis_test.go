@@ -39,14 +39,17 @@ func TestRedisDeletesOtherProtocolsIntoTheTrash(t *testing.T) { //nolint:tparall
 			}
 		}
 	})
-	startNode(t, "", func(c *config.Config) { c.Redis.Flush = true }).removesThroughRedis("FLUSHALL", "FLUSHDB", "CLIENT REPLY OFF;FLUSHALL ASYNC")
+	startNode(t, "", func(c *config.Config) { c.Redis.Flush = true }).removesThroughRedis("FLUSHALL",
+		"FLUSHDB", "CLIENT REPLY OFF;FLUSHALL ASYNC")
 }
 
 func (n *node) removesThroughRedis(scripts ...string) {
 	for i, script := range scripts {
 		for kind, create := range map[string]string{
-			"topic": "topic create KEY -p 1", "kinesis": "stream create KEY --type kinesis", "amqp": "queue create KEY --type stream -a x-max-age=7D",
-			"redis": "stream create KEY --type redis",
+			"topic":   "topic create KEY -p 1",
+			"kinesis": "stream create KEY --type kinesis",
+			"amqp":    "queue create KEY --type stream -a x-max-age=7D",
+			"redis":   "stream create KEY --type redis",
 		} {
 			if kind != "topic" && kind != "redis" && i > 0 {
 				continue

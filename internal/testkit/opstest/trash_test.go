@@ -55,7 +55,9 @@ func trashThroughEachFrontEnd(n *node) {
 		n.contains(n.cli("trash", "list"), name)
 		n.contains(n.page("/trash"), name)
 		n.contains(n.api("GET", "/v1/messages?key=unread", ""), name, `"reason": "trashed"`)
-		n.through(by, threeWays{"/restore-trashed", texts("id", id), texts("trash", "restore", name), "POST", "/v1/trash/" + id + "/restore", "{}"})
+		n.through(by, threeWays{
+			"/restore-trashed", texts("id", id), texts("trash", "restore", name), "POST", "/v1/trash/" + id + "/restore", "{}",
+		})
 		n.contains(n.cli("consume", name, "--exit"), "read\nunread\n")
 		n.contains(n.api("GET", "/v1/groups/"+name, ""), `"committed": 0`, `"lag": 2`)
 
@@ -63,7 +65,10 @@ func trashThroughEachFrontEnd(n *node) {
 		n.through(by, threeWays{"/erase-trashed", texts("id", id), texts("trash", "erase", name), "DELETE", "/v1/trash/" + id, ""})
 		n.wantStatus(http.StatusNotFound, "POST", "/v1/trash/"+id+"/restore", "{}")
 		n.cli("topic", "create", name, "-p", "1")
-		n.through(by, threeWays{"/delete-topic", texts("name", name, "permanent", "on"), texts("topic", "delete", name, "--permanent"), "DELETE", path + "?permanent=true", ""})
+		n.through(by, threeWays{
+			"/delete-topic", texts("name", name, "permanent", "on"),
+			texts("topic", "delete", name, "--permanent"), "DELETE", path + "?permanent=true", "",
+		})
 		if ids := n.inTrash(name); ids != nil {
 			n.t.Errorf("through the %s, a permanent deletion leaves %v in the trash", by, ids)
 		}
@@ -96,7 +101,8 @@ func trashWithATakenName(n *node) {
 	_, leave := n.joinAlone("of-the-new-one", "binned-twice", 0)
 	n.wantStatus(http.StatusConflict, "POST", "/v1/trash/"+n.onlyInTrash("binned-twice")+"/restore", `{"replace":true}`)
 	leave()
-	n.exits(0, "", "trash restore binned-twice --replace", "had the name is in the trash", "takes its messages (up to 1) with it", "idempotent producers")
+	n.exits(0, "", "trash restore binned-twice --replace", "had the name is in the trash",
+		"takes its messages (up to 1) with it", "idempotent producers")
 	n.cli("trash", "restore", "binned-twice", "--as", "binned-aside")
 	if got := n.cli("consume", "binned-twice", "--exit") + n.cli("consume", "binned-aside", "--exit"); got != "old\nnew\n" {
 		n.t.Errorf("the topics have %q", got)

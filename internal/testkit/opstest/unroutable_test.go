@@ -22,7 +22,11 @@ func (n *node) amqp() *client.Conn {
 
 func (n *node) publishAMQP(exchange, key string, mandatory bool) {
 	n.t.Helper()
-	_, err := n.amqp().Publish(&wire.BasicPublish{Exchange: []byte(exchange), RoutingKey: []byte(key), Mandatory: mandatory}, &field.Properties{}, []byte("x"))
+	_, err := n.amqp().Publish(
+		&wire.BasicPublish{Exchange: []byte(exchange), RoutingKey: []byte(key), Mandatory: mandatory},
+		&field.Properties{},
+		[]byte("x"),
+	)
 	n.must(err)
 }
 
@@ -54,7 +58,13 @@ func TestUnroutable(t *testing.T) {
 	n.publishSNS("lonely", "x", "paid")
 	n.publishSNS("picky", "x", "paid")
 	n.publishSNS("picky", "x", "other")
-	want := map[string]string{"orders": "2 dropped, 1 returned paied", "": "1 dropped bond", "lonely": "1 dropped", "picky": "1 filtered out", "amq.direct": ""}
+	want := map[string]string{
+		"orders":     "2 dropped, 1 returned paied",
+		"":           "1 dropped bond",
+		"lonely":     "1 dropped",
+		"picky":      "1 filtered out",
+		"amq.direct": "",
+	}
 	agrees := func(x *node) bool {
 		for exchange, counts := range want {
 			if x.unroutable(exchange) != counts {

@@ -91,7 +91,8 @@ func start(t testing.TB, bin, address string, settings []string) *Server {
 
 func (s *Server) initData() {
 	s.t.Helper()
-	out, err := s.command("initdb", "-D", "data", "-U", User, "--pwfile=password", "-A", "scram-sha-256", "-E", "UTF8", "--locale=C", "--no-sync").CombinedOutput()
+	out, err := s.command("initdb", "-D", "data", "-U", User, "--pwfile=password",
+		"-A", "scram-sha-256", "-E", "UTF8", "--locale=C", "--no-sync").CombinedOutput()
 	if err != nil {
 		s.t.Fatalf("initdb of PostgreSQL 14 or later: %v\n%s", err, out)
 	}
@@ -120,7 +121,8 @@ func (s *Server) check(err error) {
 
 func (s *Server) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(context.Background(), filepath.Join(s.Bin, program), args...) //nolint:gosec // the installed PostgreSQL
-	if cmd.Dir = s.dir; os.Geteuid() == 0 {
+	cmd.Dir = s.dir
+	if os.Geteuid() == 0 {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	}
 	return cmd
@@ -133,7 +135,8 @@ func (s *Server) Data() string { return filepath.Join(s.dir, "data") }
 func (s *Server) WriteFile(name, text string) {
 	s.t.Helper()
 	path := filepath.Join(s.Data(), name)
-	if s.check(os.WriteFile(path, []byte(text), 0o600)); os.Geteuid() == 0 {
+	s.check(os.WriteFile(path, []byte(text), 0o600))
+	if os.Geteuid() == 0 {
 		s.check(os.Chown(path, nobody, nobody))
 	}
 }
@@ -142,7 +145,9 @@ func (s *Server) WriteFile(name, text string) {
 func (s *Server) Restart() {
 	s.t.Helper()
 	args := []string{"-D", "data", "-p", fmt.Sprint(s.Port), "-h", "127.0.0.1", "-k", ""}
-	for _, setting := range append([]string{"wal_level=logical", "fsync=off", "max_replication_slots=50", "max_wal_senders=50"}, s.settings...) {
+	for _, setting := range append([]string{
+		"wal_level=logical", "fsync=off", "max_replication_slots=50", "max_wal_senders=50",
+	}, s.settings...) {
 		args = append(args, "-c", setting)
 	}
 	cmd, ended := s.command("postgres", args...), make(chan struct{})

@@ -61,12 +61,13 @@ func (r *register) set(n *node, to record.Offset, timeout time.Duration, then fu
 func (r *register) expect(want record.Offset) {
 	w := r.w
 	w.ask(w.leader(1), 0, func(b *broker.Broker, reply func(func())) {
-		b.Groups.FetchOffsets(registerGroup, []coordinator.GroupPartition{{Topic: b.Metadata.Topic(r.topic).ID}}, func(got []group.Offset, err error) {
-			if err != nil || got[0].Offset != want {
-				w.fail("offset %d was acknowledged last, but the group has %+v (%v)", want, got, err)
-			}
-			reply(func() {})
-		})
+		b.Groups.FetchOffsets(registerGroup,
+			[]coordinator.GroupPartition{{Topic: b.Metadata.Topic(r.topic).ID}}, func(got []group.Offset, err error) {
+				if err != nil || got[0].Offset != want {
+					w.fail("offset %d was acknowledged last, but the group has %+v (%v)", want, got, err)
+				}
+				reply(func() {})
+			})
 	}, func() { w.fail("the offset cannot be read") })
 }
 
@@ -174,7 +175,8 @@ func (w *world) abandonCommit() {
 		}, func() { s.add(nil, true, first) })
 	})
 	w.after(30*time.Second, func() {
-		if r.expect(30); !finished {
+		r.expect(30)
+		if !finished {
 			w.fail("the second transaction has not ended")
 		}
 	})

@@ -32,7 +32,14 @@ func (w *world) abandonChanges() {
 	offset.disconnects = true
 	settings := queues.DefaultQueueSettings()
 	for i := range 4 {
-		h := &heldChanges{w: w, offset: offset, purged: fmt.Sprint("purged-", i), deleted: fmt.Sprint("deleted-", i), cut: i%2 == 0, waits: i >= 2}
+		h := &heldChanges{
+			w:       w,
+			offset:  offset,
+			purged:  fmt.Sprint("purged-", i),
+			deleted: fmt.Sprint("deleted-", i),
+			cut:     i%2 == 0,
+			waits:   i >= 2,
+		}
 		for _, name := range []string{h.purged, h.deleted} {
 			creator.left = append(creator.left, metadata.NewTopic{Name: name, Partitions: 1, Replication: -1, Queue: &settings})
 		}

@@ -215,7 +215,8 @@ func (c *accountant) verify() {
 // finalAccounts returns a partition's accounts at the leader of its shard.
 func (w *world) finalAccounts(topic string, part int32) (a shard.Accounts) {
 	if n := w.leader(record.MetadataShard); n != nil && partitionAt(n.broker, topic, part) != nil {
-		if n = w.leader(partitionAt(n.broker, topic, part).Shard()); n != nil && partitionAt(n.broker, topic, part) != nil {
+		n = w.leader(partitionAt(n.broker, topic, part).Shard())
+		if n != nil && partitionAt(n.broker, topic, part) != nil {
 			a, _ = w.accountsAt(n, partitionAt(n.broker, topic, part))
 		}
 	}

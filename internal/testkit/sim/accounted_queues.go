@@ -186,17 +186,22 @@ func (c *accountant) publish(q *accountedQueue) {
 	}
 	c.use(q, func(b *broker.Broker, x *queues.Queue, reply func(func())) {
 		q.sent += n
-		b.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{x}, Info: queues.BatchInfo{Bytes: n}, Done: func(p *queues.Publish) {
-			if p.Err != nil {
-				return
-			}
-			reply(func() {
-				q.stored += n
-				for o := range record.Offset(n) {
-					q.message(p.Base + o).appended = p.Time
+		b.Queues.Publish(&queues.Publish{
+			Batch:   batch,
+			Targets: []*queues.Queue{x},
+			Info:    queues.BatchInfo{Bytes: n},
+			Done: func(p *queues.Publish) {
+				if p.Err != nil {
+					return
 				}
-			})
-		}})
+				reply(func() {
+					q.stored += n
+					for o := range record.Offset(n) {
+						q.message(p.Base + o).appended = p.Time
+					}
+				})
+			},
+		})
 	})
 }
 
@@ -258,7 +263,8 @@ func (c *accountant) purge(q *accountedQueue) {
 	c.use(q, func(_ *broker.Broker, x *queues.Queue, reply func(func())) {
 		q.purges++
 		x.Purge(nil, func(n int64, err error) {
-			if c.w.note("%s: %d purged: %v", q.spec.Name, n, err); err == nil {
+			c.w.note("%s: %d purged: %v", q.spec.Name, n, err)
+			if err == nil {
 				reply(func() { q.purged += n })
 			}
 		})

@@ -23,7 +23,8 @@ func (o Options) OnlyAccounting() Options {
 	o.MixedMembers, o.Admins, o.Fuzzers, o.Putters, o.TxnProducers, o.Keyed, o.Queues = 0, 0, 0, 0, 0, 0, 0
 	o.SortedSets, o.Schemas, o.Jobs, o.Connectors, o.Multi = false, false, false, false, false
 	o.Streams = o.Seed%8 == 1
-	if o.ShareConsumers = 0; o.Seed%4 == 2 {
+	o.ShareConsumers = 0
+	if o.Seed%4 == 2 {
 		o.ShareConsumers = 1
 	}
 	return o
@@ -63,7 +64,9 @@ func (w *world) makeAccountingActors() {
 // as it does from its own replica.
 func (w *world) accountsAt(n *node, p *shard.Partition) (a shard.Accounts, ok bool) {
 	n.run(func() {
-		n.broker.Accounts([]*shard.Partition{p}, shard.WithHistory, shard.Recent, func(all []shard.Accounts, err error) { a, ok = all[0], err == nil })
+		n.broker.Accounts([]*shard.Partition{p}, shard.WithHistory, shard.Recent, func(all []shard.Accounts, err error) {
+			a, ok = all[0], err == nil
+		})
 	})
 	w.settle()
 	return a, ok

@@ -50,7 +50,8 @@ func (w *world) makeUsualActors() {
 	}
 	for i := range w.o.Readers {
 		r := &reader{w: w, name: fmt.Sprintf("reader-%d", i)}
-		if r.topic, r.part = pick(i); i%2 == 0 {
+		r.topic, r.part = pick(i)
+		if i%2 == 0 {
 			s := w.actors[1+w.clients.IntN(w.o.Producers+w.o.Plain)].(*producer)
 			r.topic, r.part = s.topic, s.part
 		}

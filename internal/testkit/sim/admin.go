@@ -166,7 +166,8 @@ func (a *admin) deleteRecords() {
 		if p == nil || p.Replica().HighWatermark() == 0 {
 			return
 		}
-		before := p.Replica().LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.Replica().HighWatermark()-p.Replica().LogStartOffset())/4+1))
+		before := p.Replica().LogStartOffset() +
+			record.Offset(w.clients.Int64N(int64(p.Replica().HighWatermark()-p.Replica().LogStartOffset())/4+1))
 		l := w.log(p.ID(), a.short, 0)
 		l.deleted = max(l.deleted, before)
 		p.DeleteRecords(nil, before, func(logStart record.Offset, err error) {

@@ -120,7 +120,8 @@ func (t *tiering) auditEviction() {
 		if st := p.Replica().State(); st != nil && st.Settings().Compact && p.Replica().TieredEnd() > 0 {
 			t.w.fail("partition %d is compacted at node %d, and tiered up to offset %d", p.ID(), n.id, p.Replica().TieredEnd())
 		}
-		if end := max(p.Replica().TieredEnd(), p.Replica().LogStartOffset()); p.Replica().LocalStart() > end && n.host.Group(p.Shard()).IsLeader() {
+		end := max(p.Replica().TieredEnd(), p.Replica().LogStartOffset())
+		if p.Replica().LocalStart() > end && n.host.Group(p.Shard()).IsLeader() {
 			t.w.fail("node %d has evicted offsets %d to %d of partition %d, which are not tiered", n.id, end, p.Replica().LocalStart(), p.ID())
 		}
 	})
@@ -191,7 +192,8 @@ func (t *tiering) addCut(key string) {
 		m := &t.w.queues.messages[i]
 		c.settling[i] = m.accepting || m.cancelling
 	}
-	if t.cuts = append(t.cuts, c); t.drillsAll {
+	t.cuts = append(t.cuts, c)
+	if t.drillsAll {
 		t.planDrill(c)
 	}
 }
@@ -236,7 +238,8 @@ func (t *tiering) auditLeaks() {
 	}
 	t.w.insist("comparing the indexes with the bucket", func(b *broker.Broker, done func(error)) {
 		b.Tiers.Verify(func(r *tiers.Report, err error) {
-			if done(err); err != nil {
+			done(err)
+			if err != nil {
 				return
 			}
 			for _, o := range r.Missing {

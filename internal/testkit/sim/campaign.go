@@ -218,14 +218,18 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
 		fault.Plant(b)
 		r := run()
-		if fault.Plant(fault.None); r.Failure != nil && run().Failure == nil {
+		fault.Plant(fault.None)
+		if r.Failure != nil && run().Failure == nil {
 			c = Caught{by, r.Failure}
 		}
 		return c.Failure != nil
 	}
 	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
 	if slices.ContainsFunc(scenarios, func(s scenario) bool {
-		return s.name == cmp.Or(tierBugs[b], clockBugs[b], memberBugs[b], gatewayBugs[b], replicaBugs[b], diskBugs[b], loadBugs[b], mirrorBugs[b], connectBugs[b], legacyBugs[b], lagBugs[b], memoryBugs[b], trashBugs[b], sealBugs[b], mqttBugs[b], historyBugs[b]) && inScenario(s)
+		return s.name == cmp.Or(tierBugs[b], clockBugs[b], memberBugs[b], gatewayBugs[b],
+			replicaBugs[b], diskBugs[b], loadBugs[b], mirrorBugs[b], connectBugs[b], legacyBugs[b],
+			lagBugs[b], memoryBugs[b], trashBugs[b], sealBugs[b], mqttBugs[b], historyBugs[b]) &&
+			inScenario(s)
 	}) {
 		return c
 	}

@@ -101,7 +101,8 @@ func (p *timerProbe) expect(w *world, after time.Duration, fired bool) {
 		w.when(func() bool { n = w.leader(1); return n != nil && n.listened }, func() {
 			s := n.broker.Queue("", p.name).Stats()
 			if ready := s.Ready == 1; (ready != (p.ttl > 0)) != fired {
-				w.fail("after %v, the timer %s must have fired: %v; %d ready, %d leased, %d delayed", after, p.name, fired, s.Ready, s.Unacked, s.Scheduled)
+				w.fail("after %v, the timer %s must have fired: %v; %d ready, %d leased, %d delayed",
+					after, p.name, fired, s.Ready, s.Unacked, s.Scheduled)
 			}
 		})
 	})

@@ -102,8 +102,14 @@ type connectClient struct {
 func (w *world) makeConnectClient() *connectClient {
 	rng := rand.New(rand.NewPCG(w.o.Seed, 59))
 	w.connect = &connectClient{
-		w: w, rng: rng, calm: w.o.Mute, missing: "the connectors have not started",
-		source: newSourceDatabase(w, rng), target: newTargetDatabase(w, rng), archive: newArchiveBucket(w, rng), endpoint: newHookEndpoint(w, rng),
+		w:        w,
+		rng:      rng,
+		calm:     w.o.Mute,
+		missing:  "the connectors have not started",
+		source:   newSourceDatabase(w, rng),
+		target:   newTargetDatabase(w, rng),
+		archive:  newArchiveBucket(w, rng),
+		endpoint: newHookEndpoint(w, rng),
 	}
 	w.connect.configure()
 	w.actors = append(w.actors, w.connect)
@@ -126,17 +132,30 @@ func (c *connectClient) configure() {
 	}
 	// Envelopes with their schemas would be six times as large.
 	add("source", "PostgresConnector", creation, rest.Config{
-		"database.hostname": "source.invalid", "database.user": "u", "database.dbname": "d", "topic.prefix": "db", "table.exclude.list": "public." + uncapturedTable,
-		"transforms": "row", "transforms.row.type": "ExtractNewRecordState", "transforms.row.add.fields": "op",
+		"database.hostname":         "source.invalid",
+		"database.user":             "u",
+		"database.dbname":           "d",
+		"topic.prefix":              "db",
+		"table.exclude.list":        "public." + uncapturedTable,
+		"transforms":                "row",
+		"transforms.row.type":       "ExtractNewRecordState",
+		"transforms.row.add.fields": "op",
 	})
 	tables := rest.Config{"topics.regex": tableTopicPrefix + ".*"}
 	lettersTo := func(topic string) rest.Config {
 		return rest.Config{"errors.tolerance": "all", "errors.deadletterqueue.topic.name": topic}
 	}
 	database := rest.Config{"connection.url": "jdbc:postgresql://target.invalid/d?user=u", "batch.size": oneOf("5", "3000")}
-	add("replica", "JdbcSinkConnector", tables, database, rest.Config{"insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true"})
+	add("replica", "JdbcSinkConnector", tables, database, rest.Config{
+		"insert.mode":      "upsert",
+		"primary.key.mode": "record_key",
+		"delete.enabled":   "true",
+	})
 	// An insert would refuse the source's placeholders, so the journal takes them as text.
-	add("journal", "JdbcSinkConnector", tables, database, lettersTo(journalLetters), rest.Config{"table.name.format": journalTable, "unavailable.value.placeholder": "unused"})
+	add("journal", "JdbcSinkConnector", tables, database, lettersTo(journalLetters), rest.Config{
+		"table.name.format":             journalTable,
+		"unavailable.value.placeholder": "unused",
+	})
 	add("archive", "S3SinkConnector", tables, rest.Config{
 		"s3.bucket.name": "b", "format.class": "io.confluent.connect.s3.format.json.JsonFormat", "behavior.on.null.values": "ignore",
 		"flush.size": oneOf("10", "100"), "rotate.schedule.interval.ms": "3000",
@@ -179,7 +198,12 @@ func (c *connectClient) operate(p *process) {
 	if queue := p.broker.Metadata.Topic(callQueue); queue == nil {
 		settings := queues.DefaultQueueSettings()
 		settings.Grouped = true
-		p.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: callQueue, Partitions: 1, Replication: -1, Queue: &settings}}, false, func([]metadata.TopicResult) {})
+		p.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{
+			Name:        callQueue,
+			Partitions:  1,
+			Replication: -1,
+			Queue:       &settings,
+		}}, false, func([]metadata.TopicResult) {})
 	} else if !c.w.healed {
 		c.enqueue(p, queue.Partitions[0])
 	} else if !p.n.damaged {

@@ -105,7 +105,8 @@ func (d *sourceDatabase) begin() {
 		if w.healed {
 			return
 		}
-		if d.step(); d.skippedTo == 0 && w.clock.Mono() > skipAt {
+		d.step()
+		if d.skippedTo == 0 && w.clock.Mono() > skipAt {
 			d.skipSlot()
 		}
 	})
@@ -114,7 +115,8 @@ func (d *sourceDatabase) begin() {
 // finish ends the application. Its last change is one that no connector receives.
 func (d *sourceDatabase) finish() {
 	for i, t := range d.open {
-		if d.open[i] = nil; t != nil {
+		d.open[i] = nil
+		if t != nil {
 			d.commit(t)
 		}
 	}
@@ -124,7 +126,9 @@ func (d *sourceDatabase) finish() {
 // createTable adds a table with enough rows for a snapshot to be interrupted between two of its positions.
 func (d *sourceDatabase) createTable(name string) {
 	d.w.note("the source database gets the table %s", name)
-	t := &sourceTable{Table: pgcdc.Table{OID: uint32(20_000 + len(d.tables)), Schema: "public", Name: name, HasIdentity: true, Readable: true, Owned: true}}
+	t := &sourceTable{
+		Table: pgcdc.Table{OID: uint32(20_000 + len(d.tables)), Schema: "public", Name: name, HasIdentity: true, Readable: true, Owned: true},
+	}
 	d.tables = append(d.tables, t)
 	d.load(t, 140+d.rng.IntN(140))
 }
@@ -231,11 +235,13 @@ func (c *rowChange) asRow() rowEvent { return rowEvent{c.ID, c.Version, c.note, 
 func (d *sourceDatabase) restart() {
 	d.w.note("the source database restarts")
 	for i, t := range d.open {
-		if d.open[i] = nil; t != nil {
+		d.open[i] = nil
+		if t != nil {
 			t.rollBack()
 		}
 	}
-	if d.lastLost = d.sessions; d.slot != nil {
+	d.lastLost = d.sessions
+	if d.slot != nil {
 		d.slot.confirmed = d.slot.saved
 		d.freeSlot()
 	}

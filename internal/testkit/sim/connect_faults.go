@@ -56,7 +56,8 @@ func (s *outsideSystem) planFault() {
 			return
 		}
 		s.faultEnds, s.delay, s.faultyNode = s.w.clock.Mono()+upTo(s.rng, 12*time.Second), 0, nil
-		if s.failures = []float64{0, 0.3, 1}[s.rng.IntN(3)]; s.failures == 0 {
+		s.failures = []float64{0, 0.3, 1}[s.rng.IntN(3)]
+		if s.failures == 0 {
 			s.delay = upTo(s.rng, 2*outsideTimeout)
 		}
 		if s.rng.IntN(3) == 0 {

@@ -17,7 +17,9 @@ const int8OID, textOID = 20, 25
 
 // sourceColumns are the columns of every table.
 var sourceColumns = []pgoutput.Column{
-	{Name: "id", Type: int8OID, Modifier: -1, InIdentity: true}, {Name: "version", Type: int8OID, Modifier: -1}, {Name: "note", Type: textOID, Modifier: -1},
+	{Name: "id", Type: int8OID, Modifier: -1, InIdentity: true},
+	{Name: "version", Type: int8OID, Modifier: -1},
+	{Name: "note", Type: textOID, Modifier: -1},
 }
 
 var errSlotTaken = plugin.Temporary(errors.New("another session has created or taken the slot"))
@@ -83,7 +85,8 @@ func (s *sourceSession) Close() {
 		return
 	}
 	s.db.send(s.p, func() {
-		if s.ended = true; s.holdsSlot() {
+		s.ended = true
+		if s.holdsSlot() {
 			s.db.freeSlot()
 		}
 	})
@@ -164,7 +167,8 @@ func columnType(oid uint32) *pgvalue.Type {
 func (s *sourceSession) Slot(ctx context.Context) (*pgcdc.Slot, error) {
 	return askSource(ctx, s, func() (found *pgcdc.Slot, _ error) {
 		if slot := s.db.slot; slot != nil {
-			if found = (&pgcdc.Slot{Usable: true, Confirmed: slot.confirmed}); slot.holder != nil {
+			found = &pgcdc.Slot{Usable: true, Confirmed: slot.confirmed}
+			if slot.holder != nil {
 				found.Reader, found.Application = slot.holder.pid, slot.holder.application
 			}
 		}
@@ -222,7 +226,8 @@ func (s *sourceSession) Evict(ctx context.Context, slot *pgcdc.Slot) error {
 
 // BeginSnapshot implements pgcdc.Snapshots.
 func (s *sourceSession) BeginSnapshot(ctx context.Context, _ []pgcdc.Table) (pgcdc.LSN, error) {
-	if s.view, s.exported = s.exported, 0; s.view != 0 {
+	s.view, s.exported = s.exported, 0
+	if s.view != 0 {
 		return s.view, s.run(ctx, func() error { return nil })
 	}
 	err := s.afterWriters(ctx, func() { s.view = s.db.end })
@@ -341,7 +346,13 @@ func (s *sourceSession) decodeTransaction(t *sourceTransaction) {
 		}
 		if !slices.Contains(s.described, c.table) {
 			s.described = append(s.described, c.table)
-			s.unsent = append(s.unsent, pgoutput.Message{Kind: pgoutput.Relation, Table: c.table.OID, Schema: c.table.Schema, Name: c.table.Name, Columns: sourceColumns})
+			s.unsent = append(s.unsent, pgoutput.Message{
+				Kind:    pgoutput.Relation,
+				Table:   c.table.OID,
+				Schema:  c.table.Schema,
+				Name:    c.table.Name,
+				Columns: sourceColumns,
+			})
 		}
 		s.unsent = append(s.unsent, c.message())
 	}
@@ -350,10 +361,16 @@ func (s *sourceSession) decodeTransaction(t *sourceTransaction) {
 
 func (c *rowChange) message() pgoutput.Message {
 	texts := c.texts()
-	m := pgoutput.Message{Kind: pgoutput.Insert, LSN: c.lsn, Table: c.table.OID, New: []pgoutput.Cell{{Text: texts[0]}, {Text: texts[1]}, {Text: texts[2]}}}
+	m := pgoutput.Message{
+		Kind:  pgoutput.Insert,
+		LSN:   c.lsn,
+		Table: c.table.OID,
+		New:   []pgoutput.Cell{{Text: texts[0]}, {Text: texts[1]}, {Text: texts[2]}},
+	}
 	switch c.Op {
 	case "u":
-		if m.Kind = pgoutput.Update; c.Note == unchangedNote {
+		m.Kind = pgoutput.Update
+		if c.Note == unchangedNote {
 			m.New[2] = pgoutput.Cell{Unchanged: true}
 		}
 	case "d":

@@ -110,11 +110,13 @@ func (l targetLink) Write(ctx context.Context, owner string, moves []pgsink.Move
 // eventOfRow returns what a statement does to a row. The checks find a number that is malformed, as 0.
 func eventOfRow(s *pgsink.Statement, values [][]byte) (e rowEvent) {
 	const noteColumn = 2
-	if e.ID, _ = strconv.Atoi(string(values[0])); s.Action == pgsink.Delete {
+	e.ID, _ = strconv.Atoi(string(values[0]))
+	if s.Action == pgsink.Delete {
 		return rowEvent{ID: e.ID, Op: "d"}
 	}
 	e.Version, _ = strconv.Atoi(string(values[1]))
-	if e.Note, e.Op = string(values[noteColumn]), string(values[3]); e.Note == unchangedNote && s.Action != pgsink.Insert {
+	e.Note, e.Op = string(values[noteColumn]), string(values[3])
+	if e.Note == unchangedNote && s.Action != pgsink.Insert {
 		e.Note = "the placeholder, as text"
 	} else if !slices.Contains(s.Columns, noteColumn) {
 		e.Note = unchangedNote
@@ -164,7 +166,8 @@ func (l archiveLink) List(ctx context.Context, prefix string, each func(string))
 func (l archiveLink) Tag(ctx context.Context, key string) (string, error) {
 	var file archiveFile
 	err := l.call(ctx, l.p, func() error {
-		if file = l.files[key]; file.tag != "" {
+		file = l.files[key]
+		if file.tag != "" {
 			l.w.cover.FilesRepeated++
 		}
 		return nil
@@ -208,7 +211,12 @@ type hookRecord struct {
 }
 
 func newHookEndpoint(w *world, rng *rand.Rand) *hookEndpoint {
-	return &hookEndpoint{newOutsideSystem(w, rng, "the endpoint"), map[sinkPartition][]hookRecord{}, map[record.Offset]bool{}, map[string]record.Offset{}}
+	return &hookEndpoint{
+		newOutsideSystem(w, rng, "the endpoint"),
+		map[sinkPartition][]hookRecord{},
+		map[record.Offset]bool{},
+		map[string]record.Offset{},
+	}
 }
 
 // endpointLink is a process's connection to the hookEndpoint. It implements httpsink.Endpoint.
@@ -231,7 +239,8 @@ func (l endpointLink) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	response := &http.Response{Header: http.Header{}, Body: http.NoBody}
 	err := e.call(r.Context(), l.p, func() error {
-		if response.StatusCode = e.serve(records); response.StatusCode == http.StatusTooManyRequests {
+		response.StatusCode = e.serve(records)
+		if response.StatusCode == http.StatusTooManyRequests {
 			response.Header.Set("Retry-After", "3")
 		}
 		return nil
@@ -250,7 +259,8 @@ func (e *hookEndpoint) serve(records []hookRecord) int {
 	status := http.StatusOK
 	for i := range records {
 		if r := &records[i]; r.Topic != callQueue {
-			if r.event = e.w.parseEvent(r.Key, r.Value); endpointRefuses(r.event) {
+			r.event = e.w.parseEvent(r.Key, r.Value)
+			if endpointRefuses(r.event) {
 				status = http.StatusBadRequest
 			}
 		}

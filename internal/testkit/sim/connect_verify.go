@@ -44,7 +44,8 @@ func (c *connectClient) verify() {
 			return
 		}
 		events, err := c.compare(n.process)
-		if checked = max(checked, events); err != nil && !errors.Is(err, errUnreadable) {
+		checked = max(checked, events)
+		if err != nil && !errors.Is(err, errUnreadable) {
 			c.w.fail("at node %d: %v", n.id, err)
 		}
 	})
@@ -132,7 +133,8 @@ func (d *sourceDatabase) compareChanges(changes []*rowChange, events []rowEvent)
 		case e.Op == "r" && read:
 			return errors.New("two rows of snapshots")
 		case e.Op == "r":
-			if read = true; !slices.ContainsFunc(changes[oldest:], func(c *rowChange) bool { return c.asRow() == e }) {
+			read = true
+			if !slices.ContainsFunc(changes[oldest:], func(c *rowChange) bool { return c.asRow() == e }) {
 				return errors.New("a snapshot's row that is outdated or has never existed")
 			}
 		case next == len(changes):
@@ -155,7 +157,8 @@ func replayEvents(events []rowEvent) (row rowEvent) {
 		if e.Note == unchangedNote {
 			e.Note = row.Note
 		}
-		if row = (rowEvent{e.ID, e.Version, e.Note, "r"}); e.Op == "d" {
+		row = rowEvent{e.ID, e.Version, e.Note, "r"}
+		if e.Op == "d" {
 			row = rowEvent{}
 		}
 	}
@@ -242,7 +245,8 @@ func (w *world) readEvents(p *process, topic string) ([][]rowEvent, error) {
 	if t == nil {
 		return nil, fmt.Errorf("the cluster %w the topic %s", errLacks, topic)
 	}
-	if t = w.readable(t); t == nil {
+	t = w.readable(t)
+	if t == nil {
 		return nil, fmt.Errorf("%w %s", errUnreadable, topic)
 	}
 	partitions, err := jobtest.Records(t)

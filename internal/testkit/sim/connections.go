@@ -56,8 +56,10 @@ func (p *process) connect(to record.NodeID) *connection {
 		w.connections[key] = x
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
-	if x.dialer = p.n; x.session != 0 && x.ends[0] != p { // the session of a previous process
-		if x.session = 0; w.o.twoWayLinks() {
+	x.dialer = p.n
+	if x.session != 0 && x.ends[0] != p { // the session of a previous process
+		x.session = 0
+		if w.o.twoWayLinks() {
 			x.ends[1].tellLinked(x.from, 0)
 		}
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)

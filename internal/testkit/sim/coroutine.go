@@ -99,7 +99,8 @@ func (k parkingClock) Park(try func() bool) {
 	if c == nil {
 		panic("a call outside a coroutine would block the simulator")
 	}
-	if c.wakes, c.parks = try, true; !c.yield(0) {
+	c.wakes, c.parks = try, true
+	if !c.yield(0) {
 		panic(processEnded{})
 	}
 }
@@ -140,7 +141,8 @@ func (s tasks) Wait(ctx context.Context, signals ...<-chan struct{}) (received b
 		return ctx.Err() != nil
 	}
 	if c := s.p.running; !ends() {
-		if c.wakes = ends; !c.yield(0) {
+		c.wakes = ends
+		if !c.yield(0) {
 			panic(processEnded{})
 		}
 	}

@@ -80,7 +80,8 @@ func (c *Coverage) sawTerm(g record.ShardID, t record.Term) {
 // sawSize counts a second in which the cluster had the given number of nodes, of a run's most.
 func (c *Coverage) sawSize(nodes, most int) {
 	if nodes > memberstate.Replicas {
-		if c.SpreadSeconds++; nodes >= most {
+		c.SpreadSeconds++
+		if nodes >= most {
 			c.LargestSeconds++
 		}
 	}

@@ -46,7 +46,8 @@ func (w *world) unrepaired() (what string) {
 		if w.clock.Mono() > w.healAt+w.o.Liveness/2 {
 			damage = slices.DeleteFunc(damage, func(d store.Damage) bool { return len(d.Ranges) == 0 })
 		}
-		if n.damaged = len(damage) > 0; n.damaged {
+		n.damaged = len(damage) > 0
+		if n.damaged {
 			what = fmt.Sprintf("node %d has not repaired %+v", n.id, damage[0])
 		} else { // the clients were polled while the node was still exempt
 			what = fmt.Sprintf("node %d has only just been repaired", n.id)

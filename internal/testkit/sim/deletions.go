@@ -36,7 +36,8 @@ func (c *emptyDeleter) busy() string {
 
 // round takes a new name, so that late requests of earlier rounds do no harm.
 func (c *emptyDeleter) round() {
-	if c.doing = ""; c.ending {
+	c.doing = ""
+	if c.ending {
 		return
 	}
 	w := c.w
@@ -87,7 +88,8 @@ func (c *emptyDeleter) race(name string, then func(acked, deleted bool)) {
 			c.use(name, do, func(err error) {
 				w.note("%s %s: %v", what, name, err)
 				*succeeded = err == nil
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					then(acked, deleted)
 				}
 			})

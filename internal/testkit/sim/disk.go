@@ -415,7 +415,8 @@ func (d *disk) flip(rng *rand.Rand, part string) (name string, at int) {
 	name = names[rng.IntN(len(names))]
 	_, _, f := d.find(name)
 	for range 20 { // avoid the zeros that fill the unused part of a file
-		if at = rng.IntN(len(f.data)); f.data[at] != 0 {
+		at = rng.IntN(len(f.data))
+		if f.data[at] != 0 {
 			break
 		}
 	}

@@ -143,8 +143,10 @@ func (w *world) demoteSlowDisk() {
 		if slow && n.slow > 0 {
 			demotions = append(demotions, 0)
 		}
-		if n.slow = 0; slow {
-			if demotions[len(demotions)-1]++; w.leader(1) == n {
+		n.slow = 0
+		if slow {
+			demotions[len(demotions)-1]++
+			if w.leader(1) == n {
 				led++
 			}
 		} else if !w.healed {

@@ -117,7 +117,14 @@ func (n *node) restoreDisk(o backup.RestoreOptions) error {
 	if err != nil {
 		return err
 	}
-	s, err := store.Open(store.Options{FS: d, Dir: "data", WALFileSize: w.o.WALFile, Salt: w.seeded(), Clock: w.clock, Replicated: replica.Replicated})
+	s, err := store.Open(store.Options{
+		FS:          d,
+		Dir:         "data",
+		WALFileSize: w.o.WALFile,
+		Salt:        w.seeded(),
+		Clock:       w.clock,
+		Replicated:  replica.Replicated,
+	})
 	if err != nil {
 		return err
 	}

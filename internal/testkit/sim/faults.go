@@ -227,7 +227,8 @@ func (n *node) cutAt(k int, least diskOp) {
 		if op < least || strings.Contains(name+"/", pebbleDir) || p.over() {
 			return nil
 		}
-		if k--; k == 0 {
+		k--
+		if k == 0 {
 			n.w.note("power cut on node %d in %s", n.id, name)
 			p.dead, p.left = true, n.disk.crash(n.w.disks.Uint64(), n.w.o.Survival)
 			n.w.after(upTo(n.w.disks, 2*time.Second), n.restart)
@@ -287,7 +288,8 @@ func (n *node) failOpening(k int) {
 		if op != opRead || strings.Contains(name+"/", pebbleDir) {
 			return nil
 		}
-		if k--; k != 0 {
+		k--
+		if k != 0 {
 			return nil
 		}
 		n.w.note("node %d cannot read %s", n.id, name)
@@ -334,7 +336,8 @@ func (w *world) drain(n *node, down time.Duration) {
 			if p.over() {
 				return
 			}
-			if n.stop(); w.healed { // a node that has left is never again fit to get replicas
+			n.stop()
+			if w.healed { // a node that has left is never again fit to get replicas
 				n.restart()
 			} else {
 				w.after(down, n.restart)
@@ -360,7 +363,8 @@ func (w *world) stall(f *plannedFault, n *node) {
 		n.paused = true
 		for g := range w.groupCount() {
 			l := w.leader(g)
-			if i := slices.IndexFunc(w.nodes, func(o *node) bool { return o != n && o != l && w.roster.latest.Placement(g).Has(o.id) }); l != nil && !l.paused && i >= 0 {
+			i := slices.IndexFunc(w.nodes, func(o *node) bool { return o != n && o != l && w.roster.latest.Placement(g).Has(o.id) })
+			if l != nil && !l.paused && i >= 0 {
 				l.host.Group(g).HandOver(w.nodes[i].id, func(error) {})
 				l.touch()
 			}

@@ -95,7 +95,12 @@ func (c *fuzzer) offsets(b *broker.Broker) {
 	for range c.w.clients.IntN(3) {
 		commit.Topics = append(commit.Topics, group.CommitTopic{
 			Topic: record.TopicID(c.odd()), Name: c.name(),
-			Partitions: []group.CommitPartition{{Partition: int32(c.odd()), Offset: record.Offset(c.odd()), Epoch: record.Epoch(c.odd()), Metadata: c.name()}},
+			Partitions: []group.CommitPartition{{
+				Partition: int32(c.odd()),
+				Offset:    record.Offset(c.odd()),
+				Epoch:     record.Epoch(c.odd()),
+				Metadata:  c.name(),
+			}},
 		})
 	}
 	if c.w.clients.IntN(2) == 0 {
@@ -135,7 +140,8 @@ func (c *fuzzer) topics(b *broker.Broker) {
 	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{
 		Name: c.name(), Partitions: int32(min(c.odd(), 3)), Replication: int16(c.odd()), Config: config,
 	}}, c.w.clients.IntN(2) == 0, func([]metadata.TopicResult) {})
-	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "junk-2", Partitions: int32(c.odd())}}, false, func([]metadata.TopicResult) {})
+	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "junk-2", Partitions: int32(c.odd())}},
+		false, func([]metadata.TopicResult) {})
 	b.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "junk-2"}, {}}, func([]metadata.TopicResult) {})
 }
 
@@ -144,7 +150,12 @@ func (c *fuzzer) transactions(b *broker.Broker) {
 	id, producer, epoch := c.name(), c.odd(), int16(c.odd())
 	spare := func(txn.Reply, error) {}
 	b.Groups.InitTransactions(&txn.Init{ID: id, Timeout: int32(c.odd()), Producer: producer, Epoch: epoch}, spare)
-	b.Groups.InitTransactions(&txn.Init{ID: "junk", Timeout: 1 + int32(c.w.clients.IntN(5000)), Producer: -1, Epoch: -1}, func(r txn.Reply, err error) {
+	b.Groups.InitTransactions(&txn.Init{
+		ID:       "junk",
+		Timeout:  1 + int32(c.w.clients.IntN(5000)),
+		Producer: -1,
+		Epoch:    -1,
+	}, func(r txn.Reply, err error) {
 		if err == nil && c.w.clients.IntN(2) == 0 {
 			producer, epoch = r.Producer, r.Epoch
 		}
@@ -160,7 +171,17 @@ func (c *fuzzer) transactions(b *broker.Broker) {
 	b.Groups.AddToTransaction(add, func([]error, error) {})
 	commit := &group.TxnCommit{Producer: producer, Epoch: epoch}
 	commit.Group, commit.Member, commit.Generation, commit.Retention = "junk-group", c.name(), int32(c.odd()), c.odd()
-	commit.Topics = []group.CommitTopic{{Topic: record.TopicID(c.odd()), Name: c.name(), Partitions: []group.CommitPartition{{Offset: record.Offset(c.odd()), Epoch: record.Epoch(c.odd())}}}}
+	commit.Topics = []group.CommitTopic{{
+		Topic:      record.TopicID(c.odd()),
+		Name:       c.name(),
+		Partitions: []group.CommitPartition{{Offset: record.Offset(c.odd()), Epoch: record.Epoch(c.odd())}},
+	}}
 	b.Groups.CommitInTransaction([]string{"", "junk", id}[c.w.clients.IntN(3)], commit, func(error) {})
-	b.Groups.EndTransaction(&txn.End{ID: "junk", Producer: producer, Epoch: epoch, Commit: c.w.clients.IntN(2) == 0, Bumps: c.w.clients.IntN(2) == 0}, spare)
+	b.Groups.EndTransaction(&txn.End{
+		ID:       "junk",
+		Producer: producer,
+		Epoch:    epoch,
+		Commit:   c.w.clients.IntN(2) == 0,
+		Bumps:    c.w.clients.IntN(2) == 0,
+	}, spare)
 }

@@ -15,7 +15,8 @@ const probeTopic = "probe"
 // notices. A Fresh read at the gateway must still include everything that was committed before it.
 func (w *world) readBehindLeader() {
 	w.ask(w.nodes[0], 0, func(b *broker.Broker, _ func(func())) {
-		b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: probeTopic, Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) {})
+		b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: probeTopic, Partitions: 1, Replication: -1}},
+			false, func([]metadata.TopicResult) {})
 	}, func() {})
 	w.every(50*time.Millisecond, func() { // a producer would stay with the old leader
 		if l := w.leader(1); l != nil && !w.healed {
@@ -48,7 +49,8 @@ func (w *world) readBehindLeader() {
 		old.touch()
 		w.after(1500*time.Millisecond, func() {
 			delete(w.cut, link)
-			if old.deafTo = nil; w.connections[link] != nil && w.connections[link].session != 0 {
+			old.deafTo = nil
+			if w.connections[link] != nil && w.connections[link].session != 0 {
 				w.connections[link].reset(50 * time.Millisecond)
 			}
 		})
@@ -73,7 +75,8 @@ func (w *world) readFresh(gateway *node, misled func()) {
 		var committed, atLeader record.Offset
 		w.alive(func(n *node) {
 			if own := partitionAt(n.broker, probeTopic, 0); own != nil {
-				if committed = max(committed, own.Replica().HighWatermark()); n.id == p.Leader() {
+				committed = max(committed, own.Replica().HighWatermark())
+				if n.id == p.Leader() {
 					atLeader = own.Replica().HighWatermark()
 				}
 			}

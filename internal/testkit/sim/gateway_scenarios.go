@@ -93,7 +93,8 @@ func (w *world) publishToUndefined() {
 			if q := b.Queue("", name); q != nil && w.leader(record.MetadataShard) == controller && w.leader(1) == leader {
 				b.Queues.Publish(&queues.Publish{Batch: batchOfOne(), Targets: []*queues.Queue{q}, Done: func(p *queues.Publish) {
 					w.note("the publish ends with %v", p.Err)
-					if refused = is(p.Err, broker.ErrBusy); p.Err == nil {
+					refused = is(p.Err, broker.ErrBusy)
+					if p.Err == nil {
 						w.fail("a publish is confirmed, and its shard does not have the queue")
 					}
 				}})
@@ -139,5 +140,7 @@ func (w *world) churnGateways() {
 	for i, at := range []time.Duration{10 * time.Second, 30 * time.Second} {
 		w.after(at, func() { w.loseGateway(w.gateways[0], i == 1) })
 	}
-	w.expect("three gateways have joined, and a retired one was turned away", func() bool { return w.cover.Gateways == 3 && w.cover.TurnedAway == 1 })
+	w.expect("three gateways have joined, and a retired one was turned away", func() bool {
+		return w.cover.Gateways == 3 && w.cover.TurnedAway == 1
+	})
 }

@@ -107,7 +107,11 @@ func (w *world) jobPlans() []*jobPlan {
 // startJobs starts the job runtime, with tiny limits so that back-pressure is common.
 func (p *process) startJobs(c clock.Clock, logger *slog.Logger) {
 	w := p.n.w
-	kinds := map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}, task.KindName: p.sqlKind(c, logger), mirror.KindName: p.mirrorKind(c, logger)}
+	kinds := map[string]job.Kind{
+		jobtest.KindName: jobtest.Count{Broker: p.broker},
+		task.KindName:    p.sqlKind(c, logger),
+		mirror.KindName:  p.mirrorKind(c, logger),
+	}
 	p.addConnectors(kinds, c, logger)
 	p.jobs = job.Start(job.Options{
 		Broker: p.broker, Kinds: kinds, Clock: c, Logger: logger, Memory: w.jobMemory(),
@@ -356,7 +360,8 @@ func (w *world) readable(t *shard.Topic) *shard.Topic {
 		if leader == nil || leader.id != p.Leader() || !leader.host.Group(p.Shard()).Status().Ready {
 			return nil
 		}
-		if held.Partitions[i] = leader.partition(p.ID()); held.Partitions[i] == nil {
+		held.Partitions[i] = leader.partition(p.ID())
+		if held.Partitions[i] == nil {
 			return nil
 		}
 	}

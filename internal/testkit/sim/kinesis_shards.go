@@ -104,7 +104,11 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 	}
 	r.sawEnds(t)
 	l := t.Lineage()
-	b.Metadata.Reshard(nil, &topic.Reshard{UUID: t.UUID, Next: l.Next(), Steps: l.Scale(1 + r.w.clients.IntN(4))}, func(t *shard.Topic, err error) {
+	b.Metadata.Reshard(nil, &topic.Reshard{
+		UUID:  t.UUID,
+		Next:  l.Next(),
+		Steps: l.Scale(1 + r.w.clients.IntN(4)),
+	}, func(t *shard.Topic, err error) {
 		reply(func() {
 			r.w.note("reshard from Kinesis shard %d on: %v", l.Next(), err)
 			if err == nil {

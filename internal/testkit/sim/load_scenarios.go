@@ -21,12 +21,18 @@ var loadBugs = map[fault.Bug]string{
 }
 
 // quickLoadRules let the few kilobytes and minutes of a run count as load.
-var quickLoadRules = membership.LoadRules{Window: 15 * time.Second, LeaderRest: 2 * time.Second, ReplicaRest: 5 * time.Second, Least: 1 << 10}
+var quickLoadRules = membership.LoadRules{
+	Window:      15 * time.Second,
+	LeaderRest:  2 * time.Second,
+	ReplicaRest: 5 * time.Second,
+	Least:       1 << 10,
+}
 
 // loaded adjusts a scenario for a cluster of the given size, whose only clients are those of the script.
 func loaded(nodes, shards int, lasts time.Duration) func(*Options) {
 	return func(o *Options) {
-		if o.Safety, o.Pinned = lasts, false; nodes > memberstate.Replicas {
+		o.Safety, o.Pinned = lasts, false
+		if nodes > memberstate.Replicas {
 			sized(nodes, 0, lasts)(o)
 		}
 		o.Shards, o.Queues, o.withoutClients, o.load = shards, 0, true, quickLoadRules
@@ -45,7 +51,8 @@ func (w *world) createThen(then func([]*shard.Topic), topics ...metadata.NewTopi
 		b.Metadata.CreateTopics(nil, topics, false, func(results []metadata.TopicResult) {
 			var created []*shard.Topic
 			for _, r := range results {
-				if created = append(created, r.Topic); r.Err != nil {
+				created = append(created, r.Topic)
+				if r.Err != nil {
 					w.fail("creating %s: %v", r.Name, r.Err)
 					return
 				}
@@ -165,7 +172,9 @@ func (w *world) skewLoad() {
 
 // samePlacements reports whether no group has been placed anew since an older state.
 func (r *roster) samePlacements(old *memberstate.Snapshot) bool {
-	return !slices.ContainsFunc(r.latest.Shards(), func(g record.ShardID) bool { return r.latest.Placement(g).Revision != old.Placement(g).Revision })
+	return !slices.ContainsFunc(r.latest.Shards(), func(g record.ShardID) bool {
+		return r.latest.Placement(g).Revision != old.Placement(g).Revision
+	})
 }
 
 // keepSteadyLoad loads four shards on three nodes so that only noise could change a preferred leader, which

@@ -185,7 +185,8 @@ func (m *member) tick(generation int32, id string) {
 	if m.w.clock.Mono() < m.stalled {
 		return
 	}
-	if m.beats++; m.beats%4 == 0 {
+	m.beats++
+	if m.beats%4 == 0 {
 		m.heartbeat()
 	}
 	if len(m.mine) > 0 {
@@ -259,7 +260,11 @@ func (m *member) commit(topic record.TopicID, part int32, o record.Offset) {
 	w := m.w
 	c := &group.Commit{
 		Group: m.group, Member: m.id, Instance: m.static, Generation: m.generation, Retention: -1,
-		Topics: []group.CommitTopic{{Topic: topic, Name: m.topic.name, Partitions: []group.CommitPartition{{Partition: part, Offset: o, Epoch: -1}}}},
+		Topics: []group.CommitTopic{{
+			Topic:      topic,
+			Name:       m.topic.name,
+			Partitions: []group.CommitPartition{{Partition: part, Offset: o, Epoch: -1}},
+		}},
 	}
 	known := w.groups.of(m.group).generation
 	op, accept := w.linear.commit(m.group, part, o), w.linear.generation(m.group, acceptOp, c.Generation)

@@ -97,7 +97,12 @@ func (c *accountant) search(b *broker.Broker, x *queues.Queue) {
 		return
 	}
 	s := inspect.Search{
-		Broker: b, Schemas: &inspect.Schemas{}, Query: inspect.Query{Text: "m"}, MaxMatches: 4, MaxBytes: math.MaxInt32, TimeIsUp: func() bool { return false },
+		Broker:     b,
+		Schemas:    &inspect.Schemas{},
+		Query:      inspect.Query{Text: "m"},
+		MaxMatches: 4,
+		MaxBytes:   math.MaxInt32,
+		TimeIsUp:   func() bool { return false },
 	}
 	view := shard.View{Bounds: p.Bounds(), LocalStart: p.LocalStart()}
 	found, unsearched, cursor := make([]int, view.High), []inspect.Unsearched(nil), &inspect.Cursor{}
@@ -162,7 +167,8 @@ func (m *message) mayEndAs(s *queues.Status) bool {
 	case lease.PhaseRemoved:
 		why := s.Removal.Reason
 		return !m.accepted &&
-			(why == removal.Rejected && m.rejecting || why == removal.DeliveryLimit && m.mayBeDeadLettered() || why == removal.Deleted && m.cancelling)
+			(why == removal.Rejected && m.rejecting ||
+				why == removal.DeliveryLimit && m.mayBeDeadLettered() || why == removal.Deleted && m.cancelling)
 	case lease.PhaseDeadLettering:
 		return !m.accepted && (m.rejecting || m.mayBeDeadLettered())
 	}

@@ -135,7 +135,12 @@ func (s *scripted) next() {
 	if s.made < scriptTopics {
 		name := fmt.Sprintf("t%d", s.made)
 		s.try(record.MetadataShard, func(b *broker.Broker, done func(error)) {
-			b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: scriptPartitions, Replication: -1, Config: keepAll}}, false, func(r []metadata.TopicResult) {
+			b.Metadata.CreateTopics(nil, []metadata.NewTopic{{
+				Name:        name,
+				Partitions:  scriptPartitions,
+				Replication: -1,
+				Config:      keepAll,
+			}}, false, func(r []metadata.TopicResult) {
 				if is(r[0].Err, broker.ErrTopicExists) {
 					r[0].Err = nil
 				}
@@ -263,7 +268,8 @@ func (s *scripted) readBack() string {
 			for i, p := range t.Partitions {
 				l := w.log(p.ID(), &topicPlan{name: t.Name}, int32(i))
 				l.deleted = p.Replica().LogStartOffset()
-				fmt.Fprintf(&text, "%s/%d from %d to %d: %x\n", t.Name, i, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), hashOf(s.values(n, p, l)))
+				fmt.Fprintf(&text, "%s/%d from %d to %d: %x\n",
+					t.Name, i, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), hashOf(s.values(n, p, l)))
 			}
 		}
 		if first == "" {

@@ -23,9 +23,14 @@ import (
 
 // mirrorBugs names the scenario that is written to catch each planted bug of mirrors.
 var mirrorBugs = map[fault.Bug]string{
-	fault.MirrorClosesGaps: "mirror-promote", fault.MirrorKeepsEpoch: "mirror-promote", fault.ForeignProducerInDedup: "mirror-promote",
-	fault.OverwriteMovedGroup: "mirror-promote", fault.PromoteBeforeDrained: "mirror-promote",
-	fault.OffsetsBeforeRecords: "mirror-failover", fault.OffsetsBeforeMarker: "mirror-failover", fault.OpenTransactionAfterFailover: "mirror-failover",
+	fault.MirrorClosesGaps:             "mirror-promote",
+	fault.MirrorKeepsEpoch:             "mirror-promote",
+	fault.ForeignProducerInDedup:       "mirror-promote",
+	fault.OverwriteMovedGroup:          "mirror-promote",
+	fault.PromoteBeforeDrained:         "mirror-promote",
+	fault.OffsetsBeforeRecords:         "mirror-failover",
+	fault.OffsetsBeforeMarker:          "mirror-failover",
+	fault.OpenTransactionAfterFailover: "mirror-failover",
 }
 
 // OnlyMirror returns the options with a mirror in place of all other clients. It is promoted in even seeds, and
@@ -99,7 +104,8 @@ func (w *world) slowFirstCopy() {
 	log := w.mirror.from.logs[mirrorOutput][0]
 	log.fetchable, w.mirror.from.cutUntil = 0, 5*time.Second // so that there is something to copy first
 	w.every(time.Second, func() {
-		if log.fetchable = max(len(log.batches)-14, 0); w.clock.Mono() > time.Minute {
+		log.fetchable = max(len(log.batches)-14, 0)
+		if w.clock.Mono() > time.Minute {
 			log.fetchable = math.MaxInt
 		}
 	})
@@ -188,7 +194,9 @@ func (m *mirrorClient) step() {
 		m.leaveSource()
 	case m.spec.Switch != mirror.NoSwitch && !m.switched:
 		m.ask(w.randomNode(), func(b *broker.Broker, done func(func())) {
-			b.Metadata.ChangeJob(nil, &jobstate.Replace{ID: m.id, Spec: m.spec.Encode()}, func(_ *job.Job, err error) { done(func() { m.switched = err == nil }) })
+			b.Metadata.ChangeJob(nil, &jobstate.Replace{ID: m.id, Spec: m.spec.Encode()}, func(_ *job.Job, err error) {
+				done(func() { m.switched = err == nil })
+			})
 		})
 	case m.wrote != 0:
 		m.ask(w.randomNode(), func(b *broker.Broker, done func(func())) {
@@ -226,13 +234,15 @@ func (m *mirrorClient) moveGroup(b *broker.Broker, done func(func())) {
 // failover a transaction stays open, and then the source dies.
 func (m *mirrorClient) leaveSource() {
 	c, now := m.from, m.w.clock.Mono()
-	if m.switching = true; m.how == mirror.Promote {
+	m.switching = true
+	if m.how == mirror.Promote {
 		c.stalledUntil = now + 30*time.Second
 	} else {
 		c.lingers = true
 	}
 	m.w.after(2*time.Second+upTo(c.rng, 3*time.Second), func() {
-		if c.stopped, m.spec.Switch = true, m.how; m.how == mirror.Failover {
+		c.stopped, m.spec.Switch = true, m.how
+		if m.how == mirror.Failover {
 			c.cutUntil = math.MaxInt64
 		}
 	})
@@ -246,7 +256,8 @@ func (m *mirrorClient) watch(b *broker.Broker, done func(func())) {
 	topics := mirror.TopicsOf(b, m.id)
 	synced, opened := len(topics) == len(m.from.logs), len(topics) == len(m.from.logs)
 	for _, t := range topics {
-		if synced, opened = synced && t.Note.Synced, opened && t.Mirror.Phase == topic.Opened; t.Note.Stopped != "" {
+		synced, opened = synced && t.Note.Synced, opened && t.Mirror.Phase == topic.Opened
+		if t.Note.Stopped != "" {
 			m.w.fail("the mirror has stopped %s: %s", t.Name, t.Note.Stopped)
 		}
 	}

@@ -266,7 +266,8 @@ func (c *foreignCluster) read(want source.Want) source.Fetched {
 	f, i := source.Fetched{Start: l.start, High: l.next, Next: want.Offset}, l.find(want.Offset)
 	switch {
 	case want.Offset > l.next, want.LastEpoch != source.NoEpoch && (i == 0 || l.batches[i-1].Epoch != want.LastEpoch):
-		c.w.fail("the mirror continues %s/%d at %d after epoch %d, which the source has not sent", want.Topic, want.Number, want.Offset, want.LastEpoch)
+		c.w.fail("the mirror continues %s/%d at %d after epoch %d, which the source has not sent",
+			want.Topic, want.Number, want.Offset, want.LastEpoch)
 	case c.w.clock.Mono() < c.stalledUntil:
 		f.Err = errForeignDown
 	case want.Offset < l.start:

@@ -93,7 +93,8 @@ func compareBatch(p *shard.Partition, batch []byte, want *foreignBatch, end reco
 	if h.Epoch > p.Epoch() {
 		return fmt.Errorf("its leader epoch %d is above the partition's, so a consumer that commits it gets stuck", h.Epoch)
 	}
-	if record.SetEpoch(batch, want.Epoch); !bytes.Equal(batch, want.data) {
+	record.SetEpoch(batch, want.Epoch)
+	if !bytes.Equal(batch, want.data) {
 		return fmt.Errorf("it is %v, and the source's is %v", h, want.Header)
 	}
 	aborted := shard.IsAborted(p.Replica().Aborted(nil, h.BaseOffset, h.LastOffset()+1), &h)

@@ -52,7 +52,8 @@ func (w *world) overtakeGroup() {
 	}
 	var run func()
 	run = func() {
-		if finished = len(steps) == 0; !finished {
+		finished = len(steps) == 0
+		if !finished {
 			step := steps[0]
 			steps = steps[1:]
 			step(func() { w.after(100*time.Millisecond, run) })
@@ -133,7 +134,8 @@ func (g *overtakenGroup) deleteBelow(start record.Offset) func(next func()) {
 		w := g.w
 		w.ask(w.leader(1), 0, func(b *broker.Broker, reply func(func())) {
 			done := shard.Gather(overtakenPartitions, func(err error) {
-				if reply(next); err != nil {
+				reply(next)
+				if err != nil {
 					w.fail("deleting records: %v", err)
 				}
 			})
@@ -156,7 +158,10 @@ func (g *overtakenGroup) join(next func()) {
 				return
 			}
 			all := []group.Assignment{{Member: r.Member, Data: []byte{0, 1, 2, 3, 4}}}
-			b.Groups.SyncGroup(&group.Sync{Group: g.name, Member: r.Member, Generation: r.Generation, Assignments: all}, func(r group.SyncReply) { done(r.Err) })
+			b.Groups.SyncGroup(
+				&group.Sync{Group: g.name, Member: r.Member, Generation: r.Generation, Assignments: all},
+				func(r group.SyncReply) { done(r.Err) },
+			)
 		})
 	}, next)
 }
@@ -174,7 +179,8 @@ func (g *overtakenGroup) expect(wantLag, wantMissed int64) func(next func()) {
 	measure := func(b *broker.Broker, reply func(func()), next func()) {
 		b.Groups.SurveyGroups(2, g.name, func(found []coordinator.GroupSurvey, failed error) {
 			b.Views(b.Metadata.Topic(overtakenTopic).Partitions, shard.Fresh, func(views []shard.View, err error) {
-				if reply(next); failed != nil || err != nil || len(found) != 1 {
+				reply(next)
+				if failed != nil || err != nil || len(found) != 1 {
 					w.fail("measuring the group: %v, %v, %d groups", failed, err, len(found))
 				} else if got := sumProgress(&found[0], views); got.Lag != wantLag || got.Missed != wantMissed {
 					w.fail("the group has a lag of %d and has missed %d records, not %d and %d", got.Lag, got.Missed, wantLag, wantMissed)
@@ -184,7 +190,9 @@ func (g *overtakenGroup) expect(wantLag, wantMissed int64) func(next func()) {
 	}
 	return func(next func()) {
 		w.after(2*time.Second, func() {
-			w.ask(w.leader(1), 0, func(b *broker.Broker, reply func(func())) { measure(b, reply, next) }, func() { w.fail("measuring the group: no answer") })
+			w.ask(w.leader(1), 0, func(b *broker.Broker, reply func(func())) { measure(b, reply, next) }, func() {
+				w.fail("measuring the group: no answer")
+			})
 		})
 	}
 }
@@ -193,7 +201,12 @@ func sumProgress(s *coordinator.GroupSurvey, views []shard.View) (sum lag.Progre
 	parts := make([]lag.Partition, len(views))
 	for i, v := range views {
 		owns := func(m group.Member) bool { return slices.Contains(m.Assignment, byte(i)) }
-		parts[i] = lag.Partition{Committed: lag.NoCommit, Assigned: slices.ContainsFunc(s.Members, owns), Start: int64(v.Start), End: int64(v.High)}
+		parts[i] = lag.Partition{
+			Committed: lag.NoCommit,
+			Assigned:  slices.ContainsFunc(s.Members, owns),
+			Start:     int64(v.Start),
+			End:       int64(v.High),
+		}
 	}
 	for _, o := range s.Offsets {
 		parts[o.Partition].Committed = int64(o.Offset)

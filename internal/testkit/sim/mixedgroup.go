@@ -177,7 +177,8 @@ func (m *mixedMember) own(parts []int32) {
 	before := m.owned
 	m.owned = map[int32]*tenure{}
 	for _, p := range parts {
-		if m.owned[p] = before[p]; m.owned[p] == nil {
+		m.owned[p] = before[p]
+		if m.owned[p] == nil {
 			m.owned[p] = &tenure{member: m.name}
 		}
 	}
@@ -203,7 +204,8 @@ func (m *mixedMember) heartbeat() {
 		}
 		b.Groups.GroupHeartbeat(h, func(r group.HeartbeatReply) {
 			answer(r.Err, func() {
-				if m.epoch, m.reported = r.Epoch, true; len(r.Assignment) > 0 {
+				m.epoch, m.reported = r.Epoch, true
+				if len(r.Assignment) > 0 {
 					m.own(r.Assignment[0].Partitions)
 				} else if r.Assigned {
 					m.own(nil)
@@ -239,7 +241,8 @@ func (m *mixedMember) sync(joined *group.JoinReply) {
 		b.Groups.SyncGroup(s, func(r group.SyncReply) {
 			answer(r.Err, func() {
 				var a kmsg.ConsumerMemberAssignment
-				if m.epoch = s.Generation; a.ReadFrom(r.Assignment) == nil && len(a.Topics) > 0 {
+				m.epoch = s.Generation
+				if a.ReadFrom(r.Assignment) == nil && len(a.Topics) > 0 {
 					m.own(a.Topics[0].Partitions)
 				}
 				m.pause()
@@ -258,7 +261,9 @@ func (m *mixedMember) leave() {
 	m.epoch, m.owned = 0, nil
 	m.ask(func(b *broker.Broker, _ *shard.Topic, answer func(error, func())) {
 		if classic {
-			b.Groups.LeaveGroup(&group.Leave{Group: mixedGroup, Members: []group.Leaver{{Member: h.Member}}}, func([]error, error) { answer(nil, m.restart) })
+			b.Groups.LeaveGroup(&group.Leave{Group: mixedGroup, Members: []group.Leaver{{Member: h.Member}}}, func([]error, error) {
+				answer(nil, m.restart)
+			})
 			return
 		}
 		b.Groups.GroupHeartbeat(h, func(group.HeartbeatReply) { answer(nil, m.restart) })

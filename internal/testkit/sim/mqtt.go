@@ -54,7 +54,8 @@ func (w *world) startDevices(stay time.Duration) {
 }
 
 func (d *device) begin() {
-	if d.connect(); d.expiry > 0 {
+	d.connect()
+	if d.expiry > 0 {
 		d.w.every(300*time.Millisecond, d.publish)
 	}
 }
@@ -88,12 +89,16 @@ func (d *device) publish() {
 		if q == nil {
 			return
 		}
-		b.Queues.Publish(&queues.Publish{Batch: batchWith(record.Template(record.None), value), Targets: []*queues.Queue{q}, Done: func(p *queues.Publish) {
-			if p.Err == nil && !d.received[value] {
-				d.unreceived[value] = true
-			}
-			reply(func() {})
-		}})
+		b.Queues.Publish(&queues.Publish{
+			Batch:   batchWith(record.Template(record.None), value),
+			Targets: []*queues.Queue{q},
+			Done: func(p *queues.Publish) {
+				if p.Err == nil && !d.received[value] {
+					d.unreceived[value] = true
+				}
+				reply(func() {})
+			},
+		})
 	}, func() {})
 }
 
@@ -105,7 +110,8 @@ func (d *device) connect() {
 		c.p = n.process
 		c.open(func(err error) {
 			reply(func() {
-				if w.note("%v at node %d: %v", c, n.id, err); err != nil {
+				w.note("%v at node %d: %v", c, n.id, err)
+				if err != nil {
 					d.leave(c)
 					return
 				}
@@ -155,7 +161,8 @@ func (d *device) disconnect(c *deviceConn) {
 }
 
 func (d *device) leave(c *deviceConn) {
-	if c.left, d.online = true, nil; !d.ended {
+	c.left, d.online = true, nil
+	if !d.ended {
 		d.w.after(upTo(d.w.clients, 400*time.Millisecond), d.connect)
 	}
 }
@@ -165,7 +172,8 @@ func (p *process) publishWill(will *mqttstore.DueWill, done func(error)) {
 	w := p.n.w
 	d := w.devices[slices.IndexFunc(w.devices, func(d *device) bool { return d.id == will.ClientID })]
 	c := d.connection(will.Data)
-	if w.note("node %d publishes the will of %v", p.n.id, c); c.endStored && !c.willPublished {
+	w.note("node %d publishes the will of %v", p.n.id, c)
+	if c.endStored && !c.willPublished {
 		w.fail("the will of %v is published after its normal end", c)
 	}
 	p.broker.MQTT.Retain(nil, will.Tenant, &mqttstore.Retained{Topic: will.Topic, ClientID: d.id, Payload: will.Data}, func(err error) {

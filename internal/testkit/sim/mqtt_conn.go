@@ -81,7 +81,8 @@ func (c *deviceConn) open(done func(error)) {
 
 func (c *deviceConn) subscribe(done func(error)) {
 	spec := plainQueue(c.d.queue())
-	if spec.Settings.Expires = min(c.d.expiry.Milliseconds(), lease.MaxTime); c.d.expiry == 0 {
+	spec.Settings.Expires = min(c.d.expiry.Milliseconds(), lease.MaxTime)
+	if c.d.expiry == 0 {
 		spec.Exclusive = c.leases
 	}
 	c.p.broker.DeclareQueue(c, &spec, func(q *queues.Queue, _ bool, err error) {
@@ -110,7 +111,8 @@ func (c *deviceConn) deliver(ds []queues.Delivery) {
 			x.Lease.Term == o.latest.Term && x.Lease.Compare(o.latest) > 0 {
 			d.w.fail("one leader delivers to %v after %v", c, o)
 		}
-		if c.latest = x.Lease; !c.left {
+		c.latest = x.Lease
+		if !c.left {
 			d.received[string(x.Record.Value)] = true
 			delete(d.unreceived, string(x.Record.Value))
 			c.p.broker.Queues.Settle(c.leases, queues.Accept, []queues.LeaseID{x.Lease}, nil)

@@ -101,7 +101,8 @@ func (m *multiClients) audit() {
 		all, missing := make([]reply, len(commands)), len(commands)
 		for at := 0; at < len(commands); at += perConnection {
 			(&redisClient{w: m.w}).read(commands[at:min(at+perConnection, len(commands))], func(replies []reply) {
-				if missing -= copy(all[at:], replies); missing == 0 {
+				missing -= copy(all[at:], replies)
+				if missing == 0 {
 					check(all)
 					m.unaudited--
 				}
@@ -119,7 +120,8 @@ func (m *multiClients) busy() string {
 
 // count notes the outcome of a transaction.
 func (m *multiClients) count(client string, number int, exec reply) {
-	if m.w.note("%s, transaction %d: %s", client, number, exec.outcome()); exec.succeeded() {
+	m.w.note("%s, transaction %d: %s", client, number, exec.outcome())
+	if exec.succeeded() {
 		m.w.cover.Multis++
 	} else {
 		m.w.cover.MultisInDoubt++
@@ -155,5 +157,7 @@ func (w *world) interruptTransactions() {
 			w.cover.Faults++
 		}
 	})
-	w.expect("transactions have succeeded, and others were interrupted", func() bool { return w.cover.Multis > 200 && w.cover.MultisInDoubt > 20 })
+	w.expect("transactions have succeeded, and others were interrupted", func() bool {
+		return w.cover.Multis > 200 && w.cover.MultisInDoubt > 20
+	})
 }

@@ -181,7 +181,8 @@ func (p *drainProducer) step(next func()) {
 	b.messages = append(b.messages, backlogMessage{late: late})
 	done := func(ok bool) {
 		p.w.note("message %d of %s is acknowledged: %v", n, b.key, ok)
-		if b.messages[n].acknowledged = ok; ok && late {
+		b.messages[n].acknowledged = ok
+		if ok && late {
 			b.late++
 		}
 		next()

@@ -106,11 +106,13 @@ func (c *incrementer) check(replies []reply) {
 	lister := slices.IndexFunc(c.keys, func(k keyKind) bool { return k.lists })
 	counts := make([]int, len(c.keys))
 	for i, k := range c.keys {
-		if counts[i] = replies[i].number(); !k.lists {
+		counts[i] = replies[i].number()
+		if !k.lists {
 			continue
 		}
 		numbers := slices.Sorted(slices.Values(replies[i].numbers()))
-		if c.checkList(i, numbers); i == lister {
+		c.checkList(i, numbers)
+		if i == lister {
 			applied = numbers
 		}
 		if n, differ := firstDifference(applied, numbers); differ {

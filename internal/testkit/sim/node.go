@@ -317,7 +317,8 @@ func (p *process) end() error {
 		return nil
 	}
 	p.ended = true
-	if p.stopCoroutines(false); p.backup != nil {
+	p.stopCoroutines(false)
+	if p.backup != nil {
 		p.backup.Close()
 	}
 	if p.host != nil {

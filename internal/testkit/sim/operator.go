@@ -30,7 +30,13 @@ type joining struct {
 // newMachine returns a machine with an empty disk and an address of its own. It is switched off.
 func (w *world) newMachine() *node {
 	i := len(w.machines) + 1
-	n := &node{w: w, disk: newDisk(), down: true, installed: w.o.Level, address: fmt.Sprintf("10.0.%d.%d:%s", i/256, i%256, membership.DefaultPort)}
+	n := &node{
+		w:         w,
+		disk:      newDisk(),
+		down:      true,
+		installed: w.o.Level,
+		address:   fmt.Sprintf("10.0.%d.%d:%s", i/256, i%256, membership.DefaultPort),
+	}
 	if w.o.Racks > 0 {
 		n.rack = string(rune('a' + i%w.o.Racks))
 	}
@@ -111,7 +117,8 @@ func (w *world) invite(n *node) {
 		token, err = m.Invite(ctx, membership.Addresses{})
 		return err
 	}, func(err error) {
-		if w.note("an invitation for %s: %v", n.address, err); err != nil {
+		w.note("an invitation for %s: %v", n.address, err)
+		if err != nil {
 			w.after(500*time.Millisecond, func() { w.invite(n) })
 			return
 		}
@@ -149,7 +156,8 @@ func (w *world) change(what string, then func()) {
 	w.changes++
 	w.when(func() bool { return w.roster.misplaced() == "" }, func() {
 		w.note("%s is done", what)
-		if w.changes--; w.changes == 0 {
+		w.changes--
+		if w.changes == 0 {
 			w.changing = ""
 		}
 		then()
@@ -189,7 +197,8 @@ func (w *world) replace(old *node, why string) *node {
 	n := w.add(old.id)
 	n.installed, n.rack = old.installed, old.rack
 	w.change(fmt.Sprintf("replacing node %d", old.id), func() {
-		if w.cover.Replacements++; sound {
+		w.cover.Replacements++
+		if sound {
 			w.startRetired(old)
 		}
 	})
@@ -205,7 +214,18 @@ func (n *node) hurt() bool { return n.lost != "" || n.damaged || n.rolledBack }
 
 // startRetired starts a node that has been replaced once more. The cluster must turn it away.
 func (w *world) startRetired(old *node) {
-	n := &node{w: w, id: old.id, disk: old.disk, down: true, installed: old.installed, address: old.address, retired: true, held: old.held, gateway: old.gateway, rack: old.rack}
+	n := &node{
+		w:         w,
+		id:        old.id,
+		disk:      old.disk,
+		down:      true,
+		installed: old.installed,
+		address:   old.address,
+		retired:   true,
+		held:      old.held,
+		gateway:   old.gateway,
+		rack:      old.rack,
+	}
 	w.machines = append(w.machines, n)
 	n.disk.capacity = 0
 	n.restart()

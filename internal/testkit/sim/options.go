@@ -147,7 +147,8 @@ func Derive(seed uint64, nodes int) Options {
 	if nodes > 1 && seed%6 == 4 {
 		o.Gateways = 1 + int(seed/6%2)
 	}
-	if o.RepairAfter = time.Hour; o.scales() {
+	o.RepairAfter = time.Hour
+	if o.scales() {
 		o.Start, o.Racks, o.Manual = memberstate.Replicas, []int{0, 0, 2, 3, 4}[rng.IntN(5)], rng.IntN(3) == 0
 		if !o.Upgrades && rng.IntN(2) == 0 {
 			o.Start += rng.IntN(nodes - 2)
@@ -172,7 +173,8 @@ func (o Options) String() string {
 	text := fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d cache=%d checkpoint=%d keep=%d busy=%d "+
 		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d putters=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v level=%d pinned=%v",
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Cache, o.Checkpoint, o.KeepLog, o.GroupBytes,
-		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters, o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
+		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters,
+		o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
 	if o.scales() {
 		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v load=%v", o.Start, o.Racks, o.RepairAfter, o.Manual, o.load.Window)

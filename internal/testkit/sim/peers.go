@@ -125,7 +125,8 @@ func (p *process) apply(ctx context.Context, a *transport.Applicant, address str
 	if r.Key, err = transport.PublicKey(a.Key); err != nil {
 		return nil, err
 	}
-	if r.Vouched = a.Token == nil; !r.Vouched {
+	r.Vouched = a.Token == nil
+	if !r.Vouched {
 		r.Secret = a.Token.Secret[:]
 	}
 	var admission *transport.Admission

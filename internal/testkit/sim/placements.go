@@ -59,7 +59,8 @@ func (r *roster) noteVoters(n *node, g record.ShardID) {
 // checkDrop checks that a node which is about to drop its replica is no voter of the Raft group.
 func (r *roster) checkDrop(n *node, g record.ShardID) {
 	r.w.alive(func(other *node) { r.noteVoters(other, g) })
-	if r.w.note("node %d drops group %d", n.id, g); slices.Contains(r.group(g).newest, n.id) {
+	r.w.note("node %d drops group %d", n.id, g)
+	if slices.Contains(r.group(g).newest, n.id) {
 		r.w.fail("node %d drops its replica of group %d, whose voters are %v", n.id, g, r.group(g).newest)
 	}
 }

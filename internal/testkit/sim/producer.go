@@ -162,7 +162,8 @@ func (s *producer) transmit(b *batch) {
 		s.target = s.w.findLeader(s.topic.name, s.part)
 	}
 	b.flying, b.failed = true, false
-	if b.tries++; b.tries > 1 {
+	b.tries++
+	if b.tries > 1 {
 		s.w.cover.Resent++
 	}
 	n := s.target

@@ -23,7 +23,8 @@ type link struct {
 
 // grant adds credit, which reaches the broker only after a drain is over.
 func (l *link) grant(n int) {
-	if l.credit += n; !l.draining && !l.drained {
+	l.credit += n
+	if !l.draining && !l.drained {
 		l.Grant(int32(n))
 	}
 }
@@ -31,7 +32,8 @@ func (l *link) grant(n int) {
 // drain begins a drain now and then, and restores the credit after one.
 func (k *worker) drain() {
 	l := k.consumer
-	switch k.turns++; {
+	k.turns++
+	switch {
 	case l == nil || l.draining || k.p.n.paused:
 	case l.drained:
 		k.p.run(func() {
@@ -43,7 +45,8 @@ func (k *worker) drain() {
 		k.drains[l] = k.p
 		k.p.run(func() {
 			l.Drain(func() {
-				if k.w.note("%s has drained", k.name); !l.draining {
+				k.w.note("%s has drained", k.name)
+				if !l.draining {
 					k.w.fail("a drain of %s ends twice", k.name)
 				}
 				l.draining, l.drained = false, true
@@ -66,13 +69,21 @@ func (k *worker) awaitsDrain() bool {
 
 // useCredit checks that no delivery follows a drain.
 func (k *worker) useCredit(l *link, n int) {
-	if l.credit -= n; l.drained {
+	l.credit -= n
+	if l.drained {
 		k.w.fail("%s is given a message after its drain", k.name)
 	}
 }
 
 // sendOutcome settles messages. A single returned message is annotated with its id and its lease.
-func (k *worker) sendOutcome(b *broker.Broker, s *queues.Session, v queues.Outcome, some []*ownership, ids []queues.LeaseID, done func(error)) {
+func (k *worker) sendOutcome(
+	b *broker.Broker,
+	s *queues.Session,
+	v queues.Outcome,
+	some []*ownership,
+	ids []queues.LeaseID,
+	done func(error),
+) {
 	if len(some) > 1 || v == queues.Accept {
 		b.Queues.Settle(s, v, ids, done)
 		return

@@ -206,7 +206,8 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 		return nil
 	}
 	m := &h.messages[id]
-	if h.placed(id, d.Record.Offset); m.copied {
+	h.placed(id, d.Record.Offset)
+	if m.copied {
 		return &ownership{id: id, lease: d.Lease, receive: receive, until: until}
 	}
 	h.w.note("%s gets message %d, redelivered %v, %d attempts, lease %v", who, id, d.Redelivered, d.Attempts, d.Lease)

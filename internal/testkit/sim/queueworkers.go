@@ -194,7 +194,8 @@ func (k *worker) busy() string {
 		return "the queue is not there"
 	}
 	if s := q.Stats(); s.Ready+s.Unacked+s.DeadLettering+s.Scheduled > 0 || len(k.held)+k.under > 0 {
-		return fmt.Sprintf("%s: the queue has %d ready, %d unacked, %d dead-lettering; %d held, %d outcomes under way", k.name, s.Ready, s.Unacked, s.DeadLettering, len(k.held), k.under)
+		return fmt.Sprintf("%s: the queue has %d ready, %d unacked, %d dead-lettering; %d held, %d outcomes under way",
+			k.name, s.Ready, s.Unacked, s.DeadLettering, len(k.held), k.under)
 	}
 	return ""
 }

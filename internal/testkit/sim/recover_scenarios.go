@@ -69,7 +69,8 @@ func (r *recovery) do(what string, request func(b *broker.Broker, done func(erro
 }
 
 func (r *recovery) need(what string, err error) {
-	if r.w.note("%s: %v", what, err); err != nil {
+	r.w.note("%s: %v", what, err)
+	if err != nil {
 		r.w.fail("%s: %v", what, err)
 	}
 }
@@ -96,7 +97,8 @@ func (r *recovery) createTopics(topics ...metadata.NewTopic) {
 		b.Metadata.CreateTopics(nil, topics, false, func(results []metadata.TopicResult) {
 			var err error
 			for i, result := range results {
-				if err = errors.Join(err, result.Err); err == nil && result.Topic.Partitions[0].Shard() != record.ShardID(1+i%2) {
+				err = errors.Join(err, result.Err)
+				if err == nil && result.Topic.Partitions[0].Shard() != record.ShardID(1+i%2) {
 					err = fmt.Errorf("%s is in the other shard", topics[i].Name)
 				}
 			}
@@ -134,7 +136,9 @@ func (r *recovery) start() {
 		})
 	})
 	r.do("creating the job", func(b *broker.Broker, done func(error)) {
-		b.Metadata.ChangeJob(nil, jobtest.Define("copy", b.Metadata.Topic("in"), b.Metadata.Topic("out")), func(_ *job.Job, err error) { done(err) })
+		b.Metadata.ChangeJob(nil, jobtest.Define("copy", b.Metadata.Topic("in"), b.Metadata.Topic("out")), func(_ *job.Job, err error) {
+			done(err)
+		})
 	})
 	r.w.ask(r.w.leader(2), 0, func(b *broker.Broker, _ func(func())) {
 		b.Groups.InitTransactions(&txn.Init{ID: transactionalID(), Timeout: 60_000, Producer: -1, Epoch: -1}, func(reply txn.Reply, err error) {
@@ -222,7 +226,8 @@ func (r *recovery) destroy(withMetadata bool) {
 	w, voters := r.w, r.w.roster.latest.Placement(record.MetadataShard).Voters
 	for _, n := range w.nodes {
 		gone := slices.DeleteFunc(slices.Clone(r.lost), func(n *node) bool { return !slices.Contains(voters, n.id) })
-		if withMetadata && 2*len(gone) < len(voters) && slices.Contains(voters, n.id) && n != r.keeper && n != r.client && !slices.Contains(r.lost, n) {
+		if withMetadata && 2*len(gone) < len(voters) && slices.Contains(voters, n.id) &&
+			n != r.keeper && n != r.client && !slices.Contains(r.lost, n) {
 			r.lost = append(r.lost, n)
 		}
 	}
@@ -279,7 +284,8 @@ func (r *recovery) check() {
 	w := r.w
 	r.wantEnd("late", 1)
 	r.wantEnd("binned", 1)
-	if a, b := w.leader(1).broker.Metadata.Topic("late"), r.client.broker.Metadata.Topic("late"); a.Partitions[0].Epoch() != b.Partitions[0].Epoch() {
+	a, b := w.leader(1).broker.Metadata.Topic("late"), r.client.broker.Metadata.Topic("late")
+	if a.Partitions[0].Epoch() != b.Partitions[0].Epoch() {
 		w.fail("the leader has epoch %d, and node %d names %d", a.Partitions[0].Epoch(), r.client.id, b.Partitions[0].Epoch())
 	}
 	for _, name := range []string{"expired", "out"} {

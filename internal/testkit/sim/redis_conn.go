@@ -49,7 +49,8 @@ func (c *redisConn) over() bool { return c.ended || c.p.over() }
 
 // Read implements net.Conn.
 func (c *redisConn) Read(b []byte) (int, error) {
-	if c.p.parkingClock().Park(func() bool { return len(c.in) > 0 || c.hungUp }); len(c.in) == 0 {
+	c.p.parkingClock().Park(func() bool { return len(c.in) > 0 || c.hungUp })
+	if len(c.in) == 0 {
 		return 0, io.EOF
 	}
 	n := copy(b, c.in)
@@ -61,7 +62,8 @@ func (c *redisConn) Read(b []byte) (int, error) {
 func (c *redisConn) Write(b []byte) (int, error) {
 	c.out = append(c.out, b...)
 	for r, rest, ok := parseReply(c.out); ok; r, rest, ok = parseReply(rest) {
-		if c.out, c.replies = rest, append(c.replies, r); len(c.replies) == c.expected {
+		c.out, c.replies = rest, append(c.replies, r)
+		if len(c.replies) == c.expected {
 			c.answered(c.replies)
 		}
 	}
@@ -175,7 +177,8 @@ func (c *redisClient) send(compose func(*redisConn) []string, done func([]reply)
 		n = c.conn.p.n
 	}
 	end := func(replies []reply) {
-		if waiting = false; !(reply{kind: '*', items: replies}).succeeded() {
+		waiting = false
+		if !(reply{kind: '*', items: replies}).succeeded() {
 			c.hangUp()
 		}
 		done(replies)

@@ -56,7 +56,8 @@ func (w *world) useDroppedReplica() {
 					}
 					refused++
 					from.broker.AddReplica(1, 0, voters, func(err error) {
-						if refused++; !errors.Is(err, replica.ErrRefused) {
+						refused++
+						if !errors.Is(err, replica.ErrRefused) {
 							w.fail("node %d creates shard 1 a second time: %v", from.id, err)
 						}
 					})

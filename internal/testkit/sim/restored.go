@@ -267,7 +267,8 @@ func (c *restored) verifyOffsets() {
 		for i := range 2 {
 			waiting++
 			c.r.committed(groupName(i), input, p.Number(), c.n, func(o record.Offset) {
-				if waiting--; o > p.Replica().HighWatermark() {
+				waiting--
+				if o > p.Replica().HighWatermark() {
 					c.w.fail("%s has committed %d for %s/%d, which ends at %d", groupName(i), o, t.Name, p.Number(), p.Replica().HighWatermark())
 				}
 			})

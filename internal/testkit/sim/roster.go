@@ -95,7 +95,8 @@ func (r *roster) observe(n *node) {
 		n.seen = s
 		if at := n.host.Group(record.MetadataShard).Applied(); at > r.at && !n.diverged {
 			old := r.latest
-			if r.latest, r.at = s, at; old.Founded() {
+			r.latest, r.at = s, at
+			if old.Founded() {
 				r.checkMembers(old)
 				r.checkLevel(old)
 			}
@@ -168,7 +169,8 @@ func (r *roster) audit() {
 			continue
 		}
 		s, seen := leader.host.Group(g).Status(), r.group(g)
-		if r.noteVoters(leader, g); w.o.scales() {
+		r.noteVoters(leader, g)
+		if w.o.scales() {
 			if s.Applied < seen.newestAt {
 				continue // a deposed leader's voters may have dropped their replicas
 			}
@@ -204,7 +206,8 @@ func (r *roster) misplaced() string {
 		}
 	}
 	for _, n := range r.latest.Nodes() {
-		if members = append(members, n.ID); n.Retiring {
+		members = append(members, n.ID)
+		if n.Retiring {
 			return fmt.Sprintf("node %d is still retiring", n.ID)
 		}
 	}
@@ -272,13 +275,15 @@ func (r *roster) unsettled() string {
 	for g := range w.groupCount() {
 		n := w.leader(g)
 		_, term := n.host.Group(g).Leader()
-		if terms += term; g == record.MetadataShard || demoted {
+		terms += term
+		if g == record.MetadataShard || demoted {
 			continue
 		}
 		if want := r.latest.Placement(g).Preferred(g); n.id != want {
 			return fmt.Sprintf("node %d leads group %d, and node %d should", n.id, g, want)
 		}
-		if leads[n]++; !w.o.scales() && leads[n] > (w.o.Shards+len(w.nodes)-1)/len(w.nodes) {
+		leads[n]++
+		if !w.o.scales() && leads[n] > (w.o.Shards+len(w.nodes)-1)/len(w.nodes) {
 			return fmt.Sprintf("node %d leads more than its share of the shards", n.id)
 		}
 	}

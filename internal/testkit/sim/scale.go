@@ -103,7 +103,8 @@ func (w *world) retireNode(n *node, cancel bool) {
 				}
 				return nil
 			}, func() {
-				if n.retiring = false; n.lost != "" { // this may have cancelled the retirement that abandon has asked for
+				n.retiring = false
+				if n.lost != "" { // this may have cancelled the retirement that abandon has asked for
 					w.requestRetirement(n.id, func() {})
 				}
 			})
@@ -118,7 +119,8 @@ func (w *world) requestRetirement(id record.NodeID, then func()) {
 // persist repeats an operator's command at random nodes until it succeeds.
 func (w *world) persist(what string, do func(context.Context, *membership.Manager) error, then func()) {
 	w.command(w.servingNode(), do, func(err error) {
-		if w.note("%s: %v", what, err); err != nil {
+		w.note("%s: %v", what, err)
+		if err != nil {
 			w.after(time.Second, func() { w.persist(what, do, then) })
 		} else {
 			then()

@@ -131,7 +131,9 @@ func (w *world) loseTargetOfMove() {
 		w.when(func() bool {
 			return w.roster.latest.Placement(1).Keeps(from.id) && !w.roster.latest.Placement(1).Has(from.id)
 		}, func() {
-			w.when(func() bool { return w.roster.latest.Placement(1).Has(from.id) }, func() { reverted = w.roster.latest.Placement(1).Added(from.id) == 0 })
+			w.when(func() bool { return w.roster.latest.Placement(1).Has(from.id) }, func() {
+				reverted = w.roster.latest.Placement(1).Added(from.id) == 0
+			})
 		})
 	})
 	w.expect("the source has its place again", func() bool { return reverted })
@@ -213,7 +215,8 @@ func (v *viewer) ask() {
 			if err != nil || process.over() {
 				return
 			}
-			if w.cover.Views++; views[0].High < least {
+			w.cover.Views++
+			if views[0].High < least {
 				w.fail("at node %d %s/%d ends at offset %d, after it had reached %d (fresh: %v)", n.id, plan.name, part, views[0].High, least, fresh)
 			}
 			process.viewed[p.ID()] = max(process.viewed[p.ID()], views[0].High)

@@ -246,7 +246,8 @@ func (w *world) declareBehindLeader() {
 		})
 	}
 	w.after(6*time.Second, func() {
-		if old.deafTo = nil; !asked {
+		old.deafTo = nil
+		if !asked {
 			w.fail("the deposed leader was never asked for the new queue")
 		}
 	})
@@ -276,7 +277,8 @@ func (w *world) leadWithoutMetadata() {
 			}
 		})
 		w.after(40*time.Second, func() {
-			if newcomer.deafTo = nil; led <= txnTimeout {
+			newcomer.deafTo = nil
+			if led <= txnTimeout {
 				w.fail("the newcomer has led for only %v", led)
 			}
 		})
@@ -343,7 +345,8 @@ func (w *world) createPromptly() {
 		w.after(time.Duration(11+2*i)*time.Second, func() {
 			w.ask(w.randomNode(), 800*time.Millisecond, func(b *broker.Broker, reply func(func())) {
 				b.Metadata.CreateTopics(nil, []metadata.NewTopic{topic}, false, func(r []metadata.TopicResult) {
-					if reply(func() {}); r[0].Err != nil {
+					reply(func() {})
+					if r[0].Err != nil {
 						w.fail("creating %s: %v", topic.Name, r[0].Err)
 					}
 				})

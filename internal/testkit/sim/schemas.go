@@ -57,13 +57,15 @@ func (r *registrar) change(name subject.Name, change subject.Change, done func(s
 	w := r.w
 	w.ask(w.servingNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		read := subject.Read{Name: name, Revision: b.Registry.Tenant("").Local().Subject(name).Revision}
-		b.Metadata.ChangeSchemas(nil, &subject.Command{Name: name, Reads: []subject.Read{read}, Change: change}, func(result subject.Result, err error) {
-			reply(func() {
-				if w.note("registrar: %T of %s: %v, %v", change, name, result.Versions, err); err == nil {
-					done(result)
-				}
+		b.Metadata.ChangeSchemas(nil, &subject.Command{Name: name, Reads: []subject.Read{read}, Change: change},
+			func(result subject.Result, err error) {
+				reply(func() {
+					w.note("registrar: %T of %s: %v, %v", change, name, result.Versions, err)
+					if err == nil {
+						done(result)
+					}
+				})
 			})
-		})
 	}, func() {})
 }
 
@@ -74,7 +76,8 @@ func (r *registrar) register(name string) {
 	content := &subject.Content{Compressed: text, Hash: sum, GUID: subject.GUID(sum[:16])}
 	r.change(subject.Name{Subject: name}, &subject.Register{Content: content}, func(result subject.Result) {
 		r.w.cover.Schemas++
-		if r.see(result.Schema.ID, text); name != passingSubject {
+		r.see(result.Schema.ID, text)
+		if name != passingSubject {
 			r.kept = append(r.kept, result.Schema.ID)
 			r.find(result.Schema.ID)
 		}

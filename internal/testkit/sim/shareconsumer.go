@@ -53,7 +53,8 @@ func (k *shareConsumer) tick() {
 		epochs := epochsOf(req)
 		current.session.Prepare(req, func() {
 			current.session.Exchange(req, func() {
-				if req.Release(); !slices.Equal(epochs, epochsOf(req)) {
+				req.Release()
+				if !slices.Equal(epochs, epochsOf(req)) {
 					clear(epochs)
 				}
 				reply(func() { k.answered(req, asked, epochs, sent) })
@@ -73,7 +74,8 @@ func epochsOf(req *sharegroups.Request) (epochs []record.Epoch) {
 // settings.
 func (k *shareConsumer) connect() bool {
 	n := k.w.findLeader(k.topic.name, k.w.clients.Int32N(k.topic.partitions))
-	if !k.ready || n == nil || n.down || !n.broker.Metadata.GroupConfig(shareGroup).Has("share.auto.offset.reset") || n.broker.Metadata.Topic(k.topic.name) == nil {
+	if !k.ready || n == nil || n.down || !n.broker.Metadata.GroupConfig(shareGroup).Has("share.auto.offset.reset") ||
+		n.broker.Metadata.Topic(k.topic.name) == nil {
 		return false
 	}
 	k.sessions++
@@ -91,7 +93,8 @@ func (k *shareConsumer) connect() bool {
 // leave ends the session, in half of the cases without telling the node.
 func (k *shareConsumer) leave() {
 	current := k.current
-	if k.current = nil; current.at.over() || k.w.clients.IntN(2) == 0 {
+	k.current = nil
+	if current.at.over() || k.w.clients.IntN(2) == 0 {
 		return
 	}
 	for _, held := range current.held {
@@ -104,7 +107,11 @@ func (k *shareConsumer) leave() {
 
 // request builds a request that acknowledges held records and fetches more.
 func (k *shareConsumer) request(current *shareConsumerSession, t *shard.Topic) *sharegroups.Request {
-	req := &sharegroups.Request{MaxRecords: 1 + k.w.clients.IntN(20), MaxBytes: 1 << (8 + k.w.clients.IntN(12)), Exact: k.w.clients.IntN(2) == 0}
+	req := &sharegroups.Request{
+		MaxRecords: 1 + k.w.clients.IntN(20),
+		MaxBytes:   1 << (8 + k.w.clients.IntN(12)),
+		Exact:      k.w.clients.IntN(2) == 0,
+	}
 	if k.ending {
 		req.MaxRecords, req.MaxBytes = 1000, 1<<20
 	}
@@ -116,7 +123,8 @@ func (k *shareConsumer) request(current *shareConsumerSession, t *shard.Topic) *
 			if n := k.w.clients.IntN(16); n < len(outcomes) && !k.ending {
 				v = outcomes[n]
 			}
-			if k.record(d.sharePlace).asked[v] = true; v != lease.AckRenew {
+			k.record(d.sharePlace).asked[v] = true
+			if v != lease.AckRenew {
 				d.until = 0
 			}
 			p.Acks = append(p.Acks, lease.Ack{Range: lease.Range{First: o, Last: o}, Type: v})
@@ -138,7 +146,8 @@ func (k *shareConsumer) answered(req *sharegroups.Request, asked []sharegroups.P
 				d.until = sent + slow(shareLock)
 				continue
 			}
-			if delete(held, a.First); p.AckErr == nil {
+			delete(held, a.First)
+			if p.AckErr == nil {
 				k.confirmed(d, a.Type)
 			}
 			d.until = 0
@@ -174,5 +183,7 @@ func (k *shareConsumer) rest(acquired bool) {
 // join adds a member to the group, which needs one before it can consume a partition.
 func (k *shareConsumer) join() {
 	beat := &group.Heartbeat{Type: group.Share, Group: shareGroup, Member: fmt.Sprint("sharer-", k.number), Topics: []string{k.topic.name}}
-	k.w.ask(k.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) { b.Groups.GroupHeartbeat(beat, func(group.HeartbeatReply) {}) }, func() {})
+	k.w.ask(k.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) {
+		b.Groups.GroupHeartbeat(beat, func(group.HeartbeatReply) {})
+	}, func() {})
 }

@@ -79,7 +79,8 @@ func (h *shareHistory) begin() {
 	again := func() { h.w.after(time.Second, h.begin) }
 	h.w.ask(h.w.servingNode(), 10*time.Second, func(b *broker.Broker, reply func(func())) {
 		b.Metadata.AlterSettings(nil, cmd, false, func(err error) {
-			if h.ready = h.ready || err == nil; err != nil {
+			h.ready = h.ready || err == nil
+			if err != nil {
 				reply(again)
 				return
 			}
@@ -197,7 +198,8 @@ func (h *shareHistory) letter(l record.Record) error {
 	}
 	at := sharePlace{int32(number("partition")), record.Offset(number("offset"))}
 	r := h.record(at)
-	if r.letters++; !r.asked[lease.AckReject] && number("delivery.count") != shareLimit {
+	r.letters++
+	if !r.asked[lease.AckReject] && number("delivery.count") != shareLimit {
 		return fmt.Errorf("%v was given up after %d deliveries", at, number("delivery.count"))
 	}
 	return nil

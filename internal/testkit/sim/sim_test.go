@@ -48,7 +48,8 @@ func TestSQLSeeds(t *testing.T) {
 	for seed := *from; seed < *from+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			o := Derive(seed, 3).OnlySQL()
-			if o.Safety = 40 * time.Second; seed%2 == 1 {
+			o.Safety = 40 * time.Second
+			if seed%2 == 1 {
 				o = o.WithTiers()
 			}
 			if r := Run(o); r.Failure != nil {
@@ -85,7 +86,8 @@ func TestMirrorSeeds(t *testing.T) {
 	for seed := *from; seed < *from+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			o := Derive(seed, 3).OnlyMirror()
-			if o.Safety = 40 * time.Second; seed%3 == 0 {
+			o.Safety = 40 * time.Second
+			if seed%3 == 0 {
 				o = o.WithTiers()
 			}
 			r := Run(o)
@@ -105,7 +107,8 @@ func TestConnectorSeeds(t *testing.T) {
 		o := Derive(*from, nodes).OnlyConnectors()
 		o.Safety = 40 * time.Second
 		r := Run(o)
-		if r.compare(o, Run(o)); r.Failure != nil {
+		r.compare(o, Run(o))
+		if r.Failure != nil {
 			t.Fatal(r.Failure)
 		}
 		if r.Coverage.Captured == 0 {
@@ -120,7 +123,8 @@ func TestMultiSeeds(t *testing.T) {
 		o := Derive(*from, nodes).OnlyMulti()
 		o.Safety = 40 * time.Second
 		r := Run(o)
-		if r.compare(o, Run(o)); r.Failure != nil {
+		r.compare(o, Run(o))
+		if r.Failure != nil {
 			t.Fatal(r.Failure)
 		}
 		if r.Coverage.Multis == 0 {

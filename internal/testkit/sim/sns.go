@@ -88,14 +88,15 @@ func createSNSTopic(b *broker.Broker, _ *sns.Topic, done func(error)) {
 // subscribing returns the request that declares a queue and subscribes it.
 func subscribing(queue string) snsRequest {
 	return func(b *broker.Broker, t *sns.Topic, done func(error)) {
-		b.DeclareQueue(nil, &broker.QueueSpec{Name: queue, Durable: true, Settings: queues.DefaultQueueSettings()}, func(_ *queues.Queue, _ bool, err error) {
-			if err != nil {
-				done(err)
-				return
-			}
-			attributes := map[string]string{route.RawMessageDelivery: strconv.FormatBool(queue != snsWrapped)}
-			b.SNS.Subscribe(nil, t, queue, attributes, func(_ *sns.Subscription, err error) { done(err) })
-		})
+		b.DeclareQueue(nil, &broker.QueueSpec{Name: queue, Durable: true, Settings: queues.DefaultQueueSettings()},
+			func(_ *queues.Queue, _ bool, err error) {
+				if err != nil {
+					done(err)
+					return
+				}
+				attributes := map[string]string{route.RawMessageDelivery: strconv.FormatBool(queue != snsWrapped)}
+				b.SNS.Subscribe(nil, t, queue, attributes, func(_ *sns.Subscription, err error) { done(err) })
+			})
 	}
 }
 
@@ -134,7 +135,8 @@ func (n *notifier) prepare(requests ...snsRequest) {
 }
 
 func (n *notifier) publish() {
-	if n.ended = n.ending; n.ended {
+	n.ended = n.ending
+	if n.ended {
 		return
 	}
 	m := &sns.Notification{Message: sqsmessage.Message{

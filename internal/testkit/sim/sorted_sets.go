@@ -76,7 +76,8 @@ func (q *delayQueue) pop() {
 			q.lostPops++
 		case len(results[0].Members) > 0:
 			name := results[0].Members[0].Name
-			if q.w.note("member %s is popped", name); q.popped[name] {
+			q.w.note("member %s is popped", name)
+			if q.popped[name] {
 				q.w.fail("the member %s of the sorted set is popped twice", name)
 			}
 			q.popped[name] = true

@@ -32,7 +32,8 @@ func (w *world) makeSQLActors() {
 	queries := sqlQueries()
 	for i := range 3 {
 		q := queries[(3*int(w.o.Seed%1000)+i)%len(queries)]
-		if q.merges = mergesChanges(w.o.Seed); q.merges && q.sink == "TABLE" && !q.windowed { // a final window has one change
+		q.merges = mergesChanges(w.o.Seed)
+		if q.merges && q.sink == "TABLE" && !q.windowed { // a final window has one change
 			q.final = true
 		}
 		w.startQueries(q)
@@ -115,7 +116,14 @@ func (p *process) sqlKind(c clock.Clock, logger *slog.Logger) job.Kind {
 		n.sqlStore = n.sqlStore.Crash()
 	}
 	memory := sqlstore.NewMemory([]int64{64 << 20, 4 << 10}[n.w.o.Seed%2])
-	return task.NewKind(task.Options{Broker: p.broker, Clock: c, Logger: logger, Memory: memory, Store: localStore{n}, Asker: unreliableAsker{p, job.LocalAsker(p.broker)}})
+	return task.NewKind(task.Options{
+		Broker: p.broker,
+		Clock:  c,
+		Logger: logger,
+		Memory: memory,
+		Store:  localStore{n},
+		Asker:  unreliableAsker{p, job.LocalAsker(p.broker)},
+	})
 }
 
 // localStore is a node's local store of SQL state, which loses its latest writes in a crash.

@@ -97,12 +97,18 @@ func (c *chainClient) planQueries(rng *rand.Rand) error {
 		partitions := 1 + rng.IntN(2)
 		if i < len(chainSources) {
 			kind, key := "STREAM", "KEY"
-			if partitions++; isTable(name) {
+			partitions++
+			if isTable(name) {
 				kind, key = "TABLE", "PRIMARY KEY"
 			}
 			script = append(script, fmt.Sprintf("CREATE %s %s (id STRING %s, g STRING, n BIGINT) WITH (KAFKA_TOPIC='%[2]s', VALUE_FORMAT='DELIMITED');", kind, name, key))
 		}
-		c.plan.topics = append(c.plan.topics, metadata.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1, Config: c.w.jobTopicConfig()})
+		c.plan.topics = append(c.plan.topics, metadata.NewTopic{
+			Name:        name,
+			Partitions:  int32(partitions),
+			Replication: -1,
+			Config:      c.w.jobTopicConfig(),
+		})
 		if err := sandbox.CreateTopic(plan.Topic{Name: name, Partitions: partitions}); err != nil {
 			return err
 		}
@@ -161,7 +167,8 @@ func (c *chainClient) queueRandom() {
 	var records []record.Record
 	for range 1 + rng.IntN(4) {
 		key := rng.IntN(chainKeys)
-		if c.time += 1 + rng.Int64N(2000); isTable(chainSources[source]) {
+		c.time += 1 + rng.Int64N(2000)
+		if isTable(chainSources[source]) {
 			key += partition - key%partitions
 		}
 		records = append(records, c.record(key, c.time+lead))
@@ -214,15 +221,18 @@ func (c *chainClient) send(p *process, done func()) {
 		return
 	}
 	b, number := c.unacked[0], len(c.acked)
-	c.plan.topicsAt(p)[b.source].Partitions[b.partition].AppendAnywhere(&shard.Append{Batch: slices.Clone(b.bytes), Done: func(a *shard.Append) {
-		if a.Err != nil || p.over() || number != len(c.acked) {
-			done()
-			return
-		}
-		b.base = a.Base
-		c.acked, c.unacked = append(c.acked, b.ackedInputs), c.unacked[1:]
-		p.later(time.Millisecond, func() { c.send(p, done) })
-	}})
+	c.plan.topicsAt(p)[b.source].Partitions[b.partition].AppendAnywhere(&shard.Append{
+		Batch: slices.Clone(b.bytes),
+		Done: func(a *shard.Append) {
+			if a.Err != nil || p.over() || number != len(c.acked) {
+				done()
+				return
+			}
+			b.base = a.Base
+			c.acked, c.unacked = append(c.acked, b.ackedInputs), c.unacked[1:]
+			p.later(time.Millisecond, func() { c.send(p, done) })
+		},
+	})
 }
 
 func (c *chainClient) createNext(p *process, done func()) {
@@ -263,7 +273,8 @@ func (c *chainClient) pauseOrResume(p *process, done func()) {
 
 func (c *chainClient) flushNext(p *process, done func()) {
 	number := c.flushed
-	if c.id = c.ids[number]; number == len(c.ids)-1 {
+	c.id = c.ids[number]
+	if number == len(c.ids)-1 {
 		c.flush(p, done)
 		return
 	}

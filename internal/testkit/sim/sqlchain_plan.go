@@ -59,7 +59,13 @@ func randomChain(rng *rand.Rand) *chain {
 		case kind == 0:
 			stream = add(sameColumns, fmt.Sprintf("%s WHERE g <> '1' OR n >= %d", stream, chainHorizon), true)
 		case kind == 1 && derived:
-			c.links = append(c.links, chainLink{verb: "INSERT INTO", sink: stream, columns: swappedColumns, from: "S2 PARTITION BY g", mayIdle: true})
+			c.links = append(c.links, chainLink{
+				verb:    "INSERT INTO",
+				sink:    stream,
+				columns: swappedColumns,
+				from:    "S2 PARTITION BY g",
+				mayIdle: true,
+			})
 		case kind == 2:
 			other, join := "S2", []string{"JOIN", "LEFT JOIN"}[rng.IntN(2)]
 			if room > 1 {
@@ -74,7 +80,13 @@ func randomChain(rng *rand.Rand) *chain {
 			stream, emit = add(swappedColumns, stream+" PARTITION BY g", true), ""
 			c.links[len(c.links)-1].with = ", TIMESTAMP='n'"
 		case kind == 7 && room > 1 && !c.skewed:
-			c.links = append(c.links, chainLink{verb: "CREATE TABLE", sink: countsTable, columns: "g AS id, COUNT(*) AS n", from: "S1 GROUP BY g", mayIdle: true})
+			c.links = append(c.links, chainLink{
+				verb:    "CREATE TABLE",
+				sink:    countsTable,
+				columns: "g AS id, COUNT(*) AS n",
+				from:    "S1 GROUP BY g",
+				mayIdle: true,
+			})
 			stream, joined = add("a.g AS id, a.id AS g, COALESCE(b.n, 0) AS n", stream+" a LEFT JOIN "+countsTable+" b ON a.g = b.id", derived), true
 		case kind >= 5:
 			stream = add(swappedColumns, stream+" PARTITION BY g", true)

@@ -138,7 +138,8 @@ func (q sqlQuery) results(sink topicRecords) (rows []string) {
 			key = fmt.Sprintf("%s@%d", key[:n], binary.BigEndian.Uint64(r.Key[n:]))
 		}
 		rows = append(rows, key+"="+string(r.Value))
-		if last[key] = rows[len(rows)-1]; r.Value == nil {
+		last[key] = rows[len(rows)-1]
+		if r.Value == nil {
 			delete(last, key)
 		}
 	}

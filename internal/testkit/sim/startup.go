@@ -44,7 +44,8 @@ func (n *node) start() error {
 	}
 	o := n.storeOptions(p.clock(), p.logger)
 	var err error
-	if p.store, err = store.Open(o); err == nil {
+	p.store, err = store.Open(o)
+	if err == nil {
 		if err = p.enter(&o); err != nil {
 			err = errors.Join(err, p.end())
 		}
@@ -160,7 +161,8 @@ func (p *process) open() error {
 	}
 	p.spawn(func() { p.members.Run(context.Background()) })
 	p.spawn(p.serve)
-	if p.replaying = o.scales() && p.folder.Starts > 1; p.replaying {
+	p.replaying = o.scales() && p.folder.Starts > 1
+	if p.replaying {
 		p.later(upTo(n.w.disks, 300*time.Millisecond), func() { p.replaying = false })
 	}
 	n.w.note("node %d starts at level %d, start %d", n.id, p.level, p.folder.Starts)

@@ -62,7 +62,8 @@ func (h *streamHistory) added(j *streamJob, id record.EntryID) {
 	case other != nil && other != j:
 		h.w.fail("jobs %d and %d have the id %v", other.number, j.number, id)
 	}
-	if j.id, h.byID[id] = id, j; id.Compare(h.last) > 0 {
+	j.id, h.byID[id] = id, j
+	if id.Compare(h.last) > 0 {
 		h.last = id
 	}
 }
@@ -117,7 +118,8 @@ func (h *streamHistory) verify(at *streamCall, info *redisgroups.StreamInfo, ask
 	g, holes, pending := &info.Groups[0], at.jobs.Replica().State().Holes(), map[*streamJob]bool{}
 	for _, l := range g.Entries {
 		j := h.byID[l.ID]
-		if pending[j] = true; j.acked > 0 && j.acked < asked || l.Offset < info.Start || l.Offset >= info.End || holes.Has(l.Offset) {
+		pending[j] = true
+		if j.acked > 0 && j.acked < asked || l.Offset < info.Start || l.Offset >= info.End || holes.Has(l.Offset) {
 			h.w.fail("job %d is pending, and was acknowledged or is gone from the stream", j.number)
 		}
 	}

@@ -72,7 +72,8 @@ func (c *streamClient) busy() string {
 func (c *streamClient) tick() {
 	pace := c.w.o.Pace
 	if c.ending {
-		if pace /= 8; c.h.complete() {
+		pace /= 8
+		if c.h.complete() {
 			return
 		}
 	}
@@ -94,10 +95,12 @@ func (c *streamClient) tick() {
 }
 
 func (c *streamClient) answered(err error, then func()) {
-	switch c.asking = false; {
+	c.asking = false
+	switch {
 	case err == nil:
 		then()
-	case !isTransient(err) && !is(err, redisstream.ErrMoved, redisstream.ErrUnknown, broker.ErrUnknownPartition, broker.ErrUnknownTopic, broker.ErrNoRoom):
+	case !isTransient(err) &&
+		!is(err, redisstream.ErrMoved, redisstream.ErrUnknown, broker.ErrUnknownPartition, broker.ErrUnknownTopic, broker.ErrNoRoom):
 		c.w.fail("%s: %v", c.name, err)
 	}
 }
@@ -131,7 +134,9 @@ func (c *streamClient) keep() streamStep {
 	return func(at *streamCall) {
 		all := redisstream.Window{Seconds: redisstream.MaxWindowSeconds, Size: redisstream.MaxWindowSize}
 		cmd := [setUpSteps]redisstream.Command{
-			&redisstream.Configure{In: at.in, Window: all}, &redisstream.Configure{In: redisstream.In{Partition: at.done.ID()}, Window: all}, &redisstream.Create{In: at.in},
+			&redisstream.Configure{In: at.in, Window: all},
+			&redisstream.Configure{In: redisstream.In{Partition: at.done.ID()}, Window: all},
+			&redisstream.Create{In: at.in},
 		}[n]
 		at.b.RedisGroups.Propose(nil, at.jobs, nil, cmd, func(_ any, err error) {
 			if is(err, redisstream.ErrExists) {
@@ -186,7 +191,8 @@ func (c *streamClient) produce() streamStep {
 
 func (c *streamClient) consume() streamStep {
 	held, dice := c.held, c.w.clients.IntN(8)
-	switch c.held = nil; {
+	c.held = nil
+	switch {
 	case !c.h.ready():
 		return nil
 	case len(held) == 0 && dice < 6:
@@ -247,7 +253,12 @@ func (c *streamClient) read(at *streamCall) {
 func (c *streamClient) reclaim() streamStep {
 	asked := c.h.moment()
 	return func(at *streamCall) {
-		at.b.RedisGroups.Propose(nil, at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
+		at.b.RedisGroups.Propose(nil, at.jobs, nil, &redisstream.Reclaim{
+			In:       at.in,
+			Consumer: c.name,
+			MinIdle:  1000,
+			Most:     c.batchSize(),
+		}, func(r any, err error) {
 			at.end(err, func() {
 				for _, l := range r.(redisstream.Reclaimed).PendingEntries {
 					j := c.h.byID[l.ID]

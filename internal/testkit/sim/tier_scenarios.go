@@ -113,7 +113,10 @@ func (w *world) compactTiered() {
 	w.after(25*time.Second, func() {
 		s.deletes = true
 		w.operate("switching to compaction", func(b *broker.Broker, done func(error)) {
-			change := metadata.AlterTopic{Name: t.name, Changes: []metadata.ConfigChange{{Op: metadata.ConfigSet, Name: "cleanup.policy", Value: "compact"}}}
+			change := metadata.AlterTopic{
+				Name:    t.name,
+				Changes: []metadata.ConfigChange{{Op: metadata.ConfigSet, Name: "cleanup.policy", Value: "compact"}},
+			}
 			b.Metadata.AlterTopics(nil, []metadata.AlterTopic{change}, false, func(r []metadata.TopicResult) {
 				if is(r[0].Err, broker.ErrInvalidConfig) {
 					r[0].Err = nil // auditEviction notices an accepted switch

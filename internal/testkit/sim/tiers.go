@@ -77,7 +77,13 @@ type tiering struct {
 }
 
 func newTiering(w *world, b *sharedBucket) *tiering {
-	return &tiering{w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 200)), bucket: b, deleted: map[string][]record.Index{}, keys: map[tier.Object]string{}}
+	return &tiering{
+		w:       w,
+		rng:     rand.New(rand.NewPCG(w.o.Seed, 200)),
+		bucket:  b,
+		deleted: map[string][]record.Index{},
+		keys:    map[tier.Object]string{},
+	}
 }
 
 // beginTiers creates the bucket and schedules its checks, before any node starts.
@@ -130,7 +136,8 @@ func (p *process) startBackup(c clock.Clock, logger *slog.Logger) {
 	}
 	p.spawn(func() {
 		for idle := time.Duration(0); p.sleep(upTo(t.rng, idle)); {
-			if idle = 200 * time.Millisecond; p.backup.Step(context.Background()) {
+			idle = 200 * time.Millisecond
+			if p.backup.Step(context.Background()) {
 				idle = time.Millisecond
 			}
 		}

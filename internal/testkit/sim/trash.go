@@ -106,7 +106,8 @@ func (c *trashClient) busy() string {
 
 // round takes the objects through the trash once.
 func (c *trashClient) round() {
-	if c.doing = ""; c.ending {
+	c.doing = ""
+	if c.ending {
 		return
 	}
 	var steps []trashStep
@@ -122,10 +123,13 @@ func (c *trashClient) round() {
 		c.restore(t, rng.IntN(3) == 0), c.restore(q, false), c.eraseTooLate(t),
 		c.write(), c.checkRecords(), c.checkOffset(), c.checkBinding(), c.drain())
 	if rng.IntN(3) == 0 {
-		steps = append(steps, c.remove(t), c.erase(t), c.remove(q), c.erase(q), trashStep{what: "retiring its objects", do: func(_ *broker.Broker, done func(error)) {
-			c.topic = nil
-			done(nil)
-		}})
+		steps = append(steps, c.remove(t), c.erase(t), c.remove(q), c.erase(q), trashStep{
+			what: "retiring its objects",
+			do: func(_ *broker.Broker, done func(error)) {
+				c.topic = nil
+				done(nil)
+			},
+		})
 	}
 	c.run(steps)
 }
@@ -139,11 +143,13 @@ func (c *trashClient) run(steps []trashStep) {
 		return
 	}
 	s, n := steps[0], w.servingNode()
-	if c.doing = s.what; s.at != nil {
+	c.doing = s.what
+	if s.at != nil {
 		n = s.at()
 	}
 	answered := func(err error) {
-		switch w.note("trash client, %s: %v", s.what, err); {
+		w.note("trash client, %s: %v", s.what, err)
+		switch {
 		case is(err, errErased) && c.wasShort():
 			c.topic = nil
 			c.run(nil)
@@ -205,7 +211,9 @@ func (o *binned) using(what string, at func() *node, do func(b *broker.Broker, t
 			case o.deletions == o.stays:
 				done(fmt.Errorf("%w: it is in the trash, although nobody has deleted it", errWrong))
 			default:
-				b.Metadata.Restore(nil, trashed, metadata.RestoreSpec{Replace: true}, func(_ metadata.Restored, err error) { done(errors.Join(err, errNotYet)) })
+				b.Metadata.Restore(nil, trashed, metadata.RestoreSpec{Replace: true}, func(_ metadata.Restored, err error) {
+					done(errors.Join(err, errNotYet))
+				})
 			}
 		})
 	}}
@@ -238,7 +246,8 @@ func (c *trashClient) restore(o *binned, replace bool) trashStep {
 				done(err)
 			case replace:
 				replace = false
-				b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: o.name, Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) { done(errNotYet) })
+				b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: o.name, Partitions: 1, Replication: -1}},
+					false, func([]metadata.TopicResult) { done(errNotYet) })
 			default:
 				b.Metadata.Restore(nil, trashed, metadata.RestoreSpec{Replace: true}, func(_ metadata.Restored, err error) { done(err) })
 			}

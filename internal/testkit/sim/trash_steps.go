@@ -119,16 +119,21 @@ func (c *trashClient) write() trashStep {
 // writeInTrash writes through the handle that a producer would have kept. The objects then stay in the trash for a while.
 func (c *trashClient) writeInTrash() trashStep {
 	o := c.topic
-	return trashStep{what: "writing to the deleted " + o.name, once: true, pause: 8 * time.Second, do: func(b *broker.Broker, done func(error)) {
-		t := b.Metadata.InTrash(o.id)
-		if t == nil {
-			done(errNotYet)
-			return
-		}
-		t.Partitions[0].AppendAnywhere(&shard.Append{Batch: batchWith(record.Template(record.None), "late"), Done: func(a *shard.Append) {
-			done(cmp.Or(a.Err, fmt.Errorf("%w: it succeeds", errWrong)))
-		}})
-	}}
+	return trashStep{
+		what:  "writing to the deleted " + o.name,
+		once:  true,
+		pause: 8 * time.Second,
+		do: func(b *broker.Broker, done func(error)) {
+			t := b.Metadata.InTrash(o.id)
+			if t == nil {
+				done(errNotYet)
+				return
+			}
+			t.Partitions[0].AppendAnywhere(&shard.Append{Batch: batchWith(record.Template(record.None), "late"), Done: func(a *shard.Append) {
+				done(cmp.Or(a.Err, fmt.Errorf("%w: it succeeds", errWrong)))
+			}})
+		},
+	}
 }
 
 // checkRecords waits until a reader of committed records sees all that was acknowledged.
@@ -172,7 +177,10 @@ func (c *trashClient) openTransaction() trashStep {
 			h.ProducerID, h.ProducerEpoch, h.BaseSequence = r.Producer, r.Epoch, 0
 			c.w.ask(c.w.leader(t.Partitions[0].Shard()), 0, func(b *broker.Broker, reply func(func())) {
 				if p := partitionAt(b, t.Name, 0); p != nil && p.ID() == t.Partitions[0].ID() {
-					p.AppendIn(&shard.Append{Batch: batchWith(h, "transactional"), Done: func(a *shard.Append) { reply(func() { done(a.Err) }) }}, binnedClient)
+					p.AppendIn(&shard.Append{
+						Batch: batchWith(h, "transactional"),
+						Done:  func(a *shard.Append) { reply(func() { done(a.Err) }) },
+					}, binnedClient)
 				}
 			}, func() {})
 		})

@@ -114,7 +114,8 @@ func (w *world) verifyRecord(l *partitionLog, n *node, o record.Offset, id uint6
 		w.fail("node %d: record %d at %d of %s is of transaction %v, the batch says otherwise", n.id, id, o, l.name, t)
 	case t == nil:
 	case leftOut:
-		if w.cover.LeftOut++; t.txnOutcome != aborted {
+		w.cover.LeftOut++
+		if t.txnOutcome != aborted {
 			w.decided(t, aborted, fmt.Sprintf("left out at %d of %s on node %d", o, l.name, n.id))
 		}
 	default:
@@ -200,7 +201,8 @@ func (w *world) verifyInput(x *txnProducer) {
 		}
 		t := n.broker.Metadata.Topic(x.input.name)
 		n.broker.Groups.FetchOffsets(x.id, []coordinator.GroupPartition{{Topic: t.ID}}, func(os []group.Offset, err error) {
-			if answered = err == nil; answered && max(os[0].Offset, 0) != at {
+			answered = err == nil
+			if answered && max(os[0].Offset, 0) != at {
 				w.fail("%s has committed input up to %d; its transactions, up to %d", x.id, os[0].Offset, at)
 			}
 		})

@@ -66,7 +66,8 @@ func (w *world) varyDisks() {
 		if w.healed {
 			return
 		}
-		if w.disturb(lasts); rng.IntN(4) == 0 {
+		w.disturb(lasts)
+		if rng.IntN(4) == 0 {
 			w.note("the disk of node %d is steadily slow", n.id)
 			n.slow = around(rng, 400*time.Millisecond)
 			w.after(lasts, func() { n.slow = 0 })
@@ -85,7 +86,8 @@ func (w *world) checkDiscards() {
 			if p == nil || p.Deleted() || n.dead || n.host.Group(p.Shard()) == nil || n.store.LogStart(id) <= p.LastReplica().LogStartOffset() {
 				continue
 			}
-			if w.cover.Discarded++; p.Replica() != nil && p.Replica().LogStartOffset() < p.Replica().HighWatermark() {
+			w.cover.Discarded++
+			if p.Replica() != nil && p.Replica().LogStartOffset() < p.Replica().HighWatermark() {
 				w.fail("node %d serves %s from offset %d, and has discarded the records below %d",
 					n.id, w.logs[id].name, p.Replica().LogStartOffset(), n.store.LogStart(id))
 			}

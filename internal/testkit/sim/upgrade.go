@@ -33,7 +33,8 @@ func (w *world) upgradeNext() {
 // upgrade installs the new program on a node, and restarts the node if it runs.
 func (w *world) upgrade(n *node) {
 	w.note("node %d is upgraded", n.id)
-	if n.installed = memberstate.HighestLevel; !n.down {
+	n.installed = memberstate.HighestLevel
+	if !n.down {
 		w.drain(n, upTo(w.faults, 3*time.Second))
 	}
 }
@@ -41,7 +42,8 @@ func (w *world) upgrade(n *node) {
 // upgradeRest installs the new program everywhere, and stops the nodes that run the old one.
 func (w *world) upgradeRest() {
 	for _, n := range slices.Concat(w.nodes, w.applicants) {
-		if n.installed = memberstate.HighestLevel; !n.down && n.level < n.installed {
+		n.installed = memberstate.HighestLevel
+		if !n.down && n.level < n.installed {
 			n.stop()
 			n.restart()
 		}
@@ -67,7 +69,8 @@ func (r *roster) checkLevel(old *memberstate.Snapshot) {
 		if n == nil {
 			continue // it is still joining, and is told the level with its admission
 		}
-		if n.noteDisk(); n.level < level || n.format < level {
+		n.noteDisk()
+		if n.level < level || n.format < level {
 			w.fail("level %d is logged while node %d supports level %d and has data format %d", level, n.id, n.level, n.format)
 		}
 	}

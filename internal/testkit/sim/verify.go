@@ -91,7 +91,8 @@ func (w *world) verifyPartition(l *partitionLog) {
 			return
 		}
 		if p.Replica().LogStartOffset() != logStart || p.Replica().HighWatermark() != high {
-			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, logStart, high, first.id, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), n.id)
+			w.fail("%s is %d to %d on node %d and %d to %d on node %d",
+				l.name, logStart, high, first.id, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), n.id)
 		} else if !bytes.Equal(want, have) && !l.topic.compacted && !n.damaged && !first.damaged {
 			w.fail("the records of %s differ on nodes %d and %d", l.name, first.id, n.id)
 		}
@@ -103,7 +104,8 @@ func (w *world) verifyPartition(l *partitionLog) {
 		w.fail("%s ends at %d; it was seen to reach %d", l.name, high, l.high)
 	}
 	for id := range w.records {
-		if r := &w.records[id]; r.state == acked && r.part == l.id && (r.offset >= high || r.offset >= logStart && l.cells[r.offset].id != uint64(id)+1) {
+		r := &w.records[id]
+		if r.state == acked && r.part == l.id && (r.offset >= high || r.offset >= logStart && l.cells[r.offset].id != uint64(id)+1) {
 			w.fail("record %d was acknowledged at offset %d of %s and is lost", id, r.offset, l.name)
 		}
 	}

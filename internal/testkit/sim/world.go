@@ -241,7 +241,8 @@ func (w *world) settle() {
 		n.work()
 	}
 	for _, g := range w.guests {
-		if g.settle(); g.failure != nil {
+		g.settle()
+		if g.failure != nil {
 			w.fail("in the second cluster: %v", g.failure)
 		}
 	}

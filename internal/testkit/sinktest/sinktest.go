@@ -63,7 +63,12 @@ type Task struct {
 
 // NewTask returns a task for the given number of empty partitions of the topic "t".
 func NewTask(partitions int) *Task {
-	t := &Task{Records: make([][]plugin.SinkRecord, partitions), Rejected: map[int][]int64{}, Epoch: 1, Time: time.Date(2026, 3, 9, 10, 59, 0, 0, time.UTC)}
+	t := &Task{
+		Records:  make([][]plugin.SinkRecord, partitions),
+		Rejected: map[int][]int64{},
+		Epoch:    1,
+		Time:     time.Date(2026, 3, 9, 10, 59, 0, 0, time.UTC),
+	}
 	for i := range partitions {
 		t.Committed = append(t.Committed, plugin.Partition{Topic: "t", TopicID: [16]byte{1}, Number: int32(i)})
 	}
@@ -105,7 +110,8 @@ func (t *Task) Poll(ctx context.Context, limit int, wait time.Duration) (records
 	for input, all := range t.Records {
 		for _, r := range all {
 			if offset := int64(r.Raw.Offset); !t.paused[input] && offset >= t.next[input] && len(records) < limit {
-				if t.next[input] = offset + 1; !slices.Contains(t.Rejected[input], offset) {
+				t.next[input] = offset + 1
+				if !slices.Contains(t.Rejected[input], offset) {
 					records = append(records, r)
 				}
 			}

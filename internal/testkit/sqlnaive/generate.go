@@ -66,7 +66,8 @@ func Generate(seed uint64) *Case {
 func (g *generator) generate(seed uint64, shapes []shape) *Case {
 	chosen := shapes[seed%uint64(len(shapes))]
 	query, table := chosen.query()
-	if g.c.Shape, g.c.Query = chosen.name, query+";"; !g.c.History && !g.c.Push {
+	g.c.Shape, g.c.Query = chosen.name, query+";"
+	if !g.c.History && !g.c.Push {
 		kind := map[bool]string{false: "STREAM", true: "TABLE"}[table]
 		g.c.Query = fmt.Sprintf("CREATE %s %s WITH (PARTITIONS=%d) AS %s;", kind, Sink, g.c.SinkPartitions, query)
 	}
@@ -219,18 +220,21 @@ func (g *generator) emit() string {
 func (g *generator) windowOverJoin() (string, bool) {
 	g.scope = []string{"X.", "Y."}
 	from := g.from(false) + " X" + pick(g, " JOIN ", " LEFT JOIN ")
-	if g.sorted = g.oneIn(2); g.sorted {
+	g.sorted = g.oneIn(2)
+	if g.sorted {
 		return g.windowOver(from + g.from(true) + " Y ON X.G = Y.ID"), true
 	}
 	g.closing = true
-	return g.windowOver(from + g.from(false) + " Y WITHIN " + g.duration(g.IntN(8)) + " GRACE PERIOD " + g.duration(maxDisorder) + " ON X.G = Y.ID"), true
+	return g.windowOver(from + g.from(false) + " Y WITHIN " + g.duration(g.IntN(8)) +
+		" GRACE PERIOD " + g.duration(maxDisorder) + " ON X.G = Y.ID"), true
 }
 
 func (g *generator) windowOver(from string) string {
 	size := 1 + g.IntN(12)
 	window := pick(g, "TUMBLING (SIZE "+g.duration(size), "SESSION ("+g.duration(size),
 		"HOPPING (SIZE "+g.duration(size)+", ADVANCE BY "+g.duration(1+g.IntN(size)))
-	if g.c.windowBytes = 8; strings.HasPrefix(window, "SESSION") {
+	g.c.windowBytes = 8
+	if strings.HasPrefix(window, "SESSION") {
 		g.c.windowBytes = 16
 	}
 	keys := g.keys()
@@ -297,7 +301,8 @@ func (g *generator) joinedTable() string {
 			pick(g, "SUM(N)", "SUM(DISTINCT N % 3)") + " AS I FROM " + from + " GROUP BY G HAVING COUNT(*) > 0)"
 	}
 	joined := func(left, on string) string {
-		return "(SELECT A.ID AS ID, A.N AS N, B.N AS I, B.G AS G FROM " + left + " A" + pick(g, " JOIN ", " LEFT JOIN ") + g.from(true) + " B ON " + on + " = B.ID)"
+		return "(SELECT A.ID AS ID, A.N AS N, B.N AS I, B.G AS G FROM " + left +
+			" A" + pick(g, " JOIN ", " LEFT JOIN ") + g.from(true) + " B ON " + on + " = B.ID)"
 	}
 	switch g.IntN(8) {
 	case 4:
@@ -318,7 +323,8 @@ func (g *generator) streamStreamJoin() (string, bool) {
 	kind := pick(g, "INNER", "LEFT", "RIGHT", "FULL")
 	left, right := pick(g, "X.ID", "X.G"), pick(g, "Y.ID", "Y.G")
 	within := " WITHIN (" + g.duration(g.IntN(8)) + ", " + g.duration(g.IntN(8)) + ")"
-	if g.sorted = g.oneIn(3); !g.sorted {
+	g.sorted = g.oneIn(3)
+	if !g.sorted {
 		within, g.closing = within+" GRACE PERIOD "+g.duration(maxDisorder+g.IntN(3)), kind != "INNER"
 	}
 	g.scope = []string{"X.", "Y."}
@@ -346,15 +352,18 @@ func (g *generator) tableTableJoin() (string, bool) {
 
 // joinWithAggregate joins a table with one that a GROUP BY keeps changing.
 func (g *generator) joinWithAggregate() (string, bool) {
-	totals := "(SELECT G AS ID, COUNT(*) AS N, " + g.fill("SUM($i) AS I FROM ") + g.from(g.oneIn(2)) + g.where() + " GROUP BY G HAVING COUNT(*) % 3 > 0)"
+	totals := "(SELECT G AS ID, COUNT(*) AS N, " + g.fill("SUM($i) AS I FROM ") + g.from(g.oneIn(2)) + g.where() +
+		" GROUP BY G HAVING COUNT(*) % 3 > 0)"
 	g.scope = []string{"X."}
 	from := g.source(true) + " X" + pick(g, " JOIN ", " LEFT JOIN ") + totals + " Y ON " + pick(g, "X.ID", "X.G") + " = Y.ID"
 	return selectList([]string{"X.ID", "Y.N", "Y.I"}, g.values()) + " FROM " + from + g.maybe(" WHERE $b OR Y.N > 2"), true
 }
 
 func (g *generator) history() (string, bool) {
-	if g.c.History = true; g.oneIn(2) {
-		return pick(g, g.projection, g.explode, g.unionAll, g.groupBy, g.window, g.topN, g.streamStreamJoin, g.tableTableJoin, g.joinWithAggregate)()
+	g.c.History = true
+	if g.oneIn(2) {
+		return pick(g, g.projection, g.explode, g.unionAll, g.groupBy, g.window,
+			g.topN, g.streamStreamJoin, g.tableTableJoin, g.joinWithAggregate)()
 	}
 	columns := g.some("$i", "$l", "$m", "$s", "$b")
 	query := selectList(columns) + " FROM " + g.from(g.oneIn(3)) + g.where()

@@ -57,11 +57,13 @@ func (g *generator) inputs() {
 			now++ // the only ties are those that a join orders: a table's row, then a stream's
 		}
 		now, afterTable = now+g.Int64N(3), isTable(in.Topic)
-		if in.Timestamp = now * g.unit; !g.sorted && g.oneIn(3) {
+		in.Timestamp = now * g.unit
+		if !g.sorted && g.oneIn(3) {
 			in.Timestamp = max(0, now-g.Int64N(disorder+1)) * g.unit
 		}
 		id := min(g.IntN(ids), g.IntN(ids+3))
-		if in.id, in.Partition = int32(id), id%g.partitions[in.Topic]; g.oneIn(15) {
+		in.id, in.Partition = int32(id), id%g.partitions[in.Topic]
+		if g.oneIn(15) {
 			in.id, in.Partition = nil, 0
 		}
 		if in.id != nil && slices.Contains(g.composite, in.Topic) {

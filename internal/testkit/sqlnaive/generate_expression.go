@@ -60,7 +60,8 @@ func operations(letter byte) []string {
 			"SUBSTRING($s, 2, 3)", "SUBSTRING($s, -2, 1)", "CAST($w AS STRING)", "CAST($b AS STRING)", "CAST(CAST($n AS $t) AS STRING)",
 		},
 		'b': {
-			"($n $c $n)", "($i $c $i)", "(@G $c $i)", "($s $c $s)", "($b AND $b)", "($b OR $b)", "($b AND $b AND $b)", "($b OR $b OR $b)", "(NOT $b)",
+			"($n $c $n)", "($i $c $i)", "(@G $c $i)", "($s $c $s)",
+			"($b AND $b)", "($b OR $b)", "($b AND $b AND $b)", "($b OR $b OR $b)", "(NOT $b)",
 			"($e IS $zNULL)", "($w IS $zDISTINCT FROM $w)", "($n $zBETWEEN $n AND $n)", "($w $zIN (1, @G, 100))", "($s $zIN ('a', 'ab'))",
 			"($s $zLIKE 'a%')", "($s $zLIKE '%_b%')", "($s $zLIKE $s)", "ARRAY_CONTAINS($a, $i)",
 		},

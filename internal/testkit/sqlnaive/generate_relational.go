@@ -84,7 +84,8 @@ func (g *generator) chain(tables int) (c chain) {
 			c.key, c.padded = slices.Concat(c.key, key), c.padded || kind != "INNER"
 		}
 		// After a join on both keys, the engine follows ksqlDB and takes either table's key for the result's, even if it is NULL.
-		if c.joinable = append(c.joinable, foreignKeys(alias)...); !leftUnique || !rightUnique {
+		c.joinable = append(c.joinable, foreignKeys(alias)...)
+		if !leftUnique || !rightUnique {
 			c.joinable = append(c.joinable, key...)
 		} else if kind == "RIGHT" || kind == "FULL" {
 			break
@@ -114,7 +115,8 @@ func (g *generator) tableChain(tables int) (string, bool) {
 		return selectList(keys, calls) + " FROM " + c.from + g.where() + " GROUP BY " + strings.Join(keys, ", "), true
 	}
 	if c.padded {
-		if c.key, g.c.opaqueKey = []string{"ROWKEY"}, true; g.c.History {
+		c.key, g.c.opaqueKey = []string{"ROWKEY"}, true
+		if g.c.History {
 			c.key = nil
 		}
 	}
@@ -140,7 +142,8 @@ func (g *generator) compositeLookup() (string, bool) {
 	table, key := g.aliased("Y")
 	left := g.shuffled(len(key), "X.ID", "X.G", "X.I", "X.L")
 	on := onClause(left, key)
-	if g.scope = []string{"X.", "Y."}; g.oneIn(2) {
+	g.scope = []string{"X.", "Y."}
+	if g.oneIn(2) {
 		on += pick(g, " AND X.B = Y.B", " AND X.N % 2 = Y.G % 2 AND X.G = Y.ID", " AND X.G = Y.L")
 	}
 	return g.streamJoin(left, from+table+on)
@@ -151,7 +154,12 @@ func (g *generator) compositeStreamJoin() (string, bool) {
 	left, right := g.shuffled(n, "X.ID", "X.G", "X.L"), g.shuffled(n, "Y.ID", "Y.G", "Y.L")
 	g.sorted, g.c.History, g.scope = true, g.oneIn(5), []string{"X.", "Y."}
 	from := g.from(false) + " X " + kind + " JOIN " + g.from(false) + " Y WITHIN " + g.duration(g.IntN(40)) + onClause(left, right)
-	return g.streamJoin(map[string][]string{"INNER": left, "LEFT": left, "RIGHT": right, "FULL": []string{"ROWKEY", "ROWKEY_1"}[:n]}[kind], from)
+	return g.streamJoin(map[string][]string{
+		"INNER": left,
+		"LEFT":  left,
+		"RIGHT": right,
+		"FULL":  []string{"ROWKEY", "ROWKEY_1"}[:n],
+	}[kind], from)
 }
 
 // lookupOfChain joins a stream with the past rows of a subquery that joins tables.
@@ -159,7 +167,8 @@ func (g *generator) lookupOfChain() (string, bool) {
 	g.sorted = true
 	c := g.chain(2 + g.IntN(2))
 	table := "(SELECT A.G AS ID, COUNT(*) AS N, MAX(B.N) AS I FROM " + c.from + " GROUP BY A.G)"
-	return selectList([]string{"X.ID", "X.N", "Y.N", "Y.I"}) + " FROM " + g.source(false) + " X" + pick(g, " JOIN ", " LEFT JOIN ") + table + " Y ON X.ID = Y.ID", false
+	return selectList([]string{"X.ID", "X.N", "Y.N", "Y.I"}) + " FROM " + g.source(false) +
+		" X" + pick(g, " JOIN ", " LEFT JOIN ") + table + " Y ON X.ID = Y.ID", false
 }
 
 // extremes has MIN and MAX over a declared table, and over one whose past a backfill corrects.
@@ -172,5 +181,6 @@ func (g *generator) extremes() (string, bool) {
 	g.emptyGroups = true
 	key := pick(g, "B", "G", "(N % 2)", "(N * 0)")
 	calls := g.some("MIN($n)", "MAX($n)", "MIN($s)", "MAX($s)", "MAX(DISTINCT $i)", "ARRAY_SORT(COLLECT_LIST($i))")
-	return selectList([]string{key, "MIN(N)", "MAX(N)"}, calls) + " FROM " + pick(g, g.compositeTable, func() string { return g.from(true) })() + " GROUP BY " + key, true
+	return selectList([]string{key, "MIN(N)", "MAX(N)"}, calls) +
+		" FROM " + pick(g, g.compositeTable, func() string { return g.from(true) })() + " GROUP BY " + key, true
 }

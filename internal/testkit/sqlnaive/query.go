@@ -167,7 +167,8 @@ func (in interpreter) query(q *syntax.Query) relation {
 	if q.Distinct {
 		result.rows = distinct(result.rows, func(r row) string { return text(r.with("ROWTIME", nil).columns) })
 	}
-	if sortRows(result.rows, q.OrderBy); q.Limit != nil {
+	sortRows(result.rows, q.OrderBy)
+	if q.Limit != nil {
 		result.rows = result.rows[:min(len(result.rows), int(*q.Limit))]
 	}
 	return result

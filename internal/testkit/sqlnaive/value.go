@@ -212,7 +212,8 @@ func text(v any) string {
 
 func decodeJSON(data []byte) (v any) {
 	d := json.NewDecoder(strings.NewReader(string(data)))
-	if d.UseNumber(); data != nil && d.Decode(&v) != nil {
+	d.UseNumber()
+	if data != nil && d.Decode(&v) != nil {
 		return fmt.Sprintf("malformed JSON: %s", data)
 	}
 	return v

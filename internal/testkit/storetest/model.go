@@ -105,7 +105,8 @@ func Run(t testing.TB, seed uint64, steps int, node Node, coverage *Coverage) {
 }
 
 func (m *model) lost(err error) {
-	if m.Lost++; !errors.Is(err, store.ErrLost) {
+	m.Lost++
+	if !errors.Is(err, store.ErrLost) {
 		m.Fatal(err)
 	}
 }
@@ -162,7 +163,8 @@ func (m *model) put(k key) {
 		size = m.rng.IntN(80_000)
 	}
 	value := bytes.Repeat([]byte{byte(m.rng.Uint32())}, size)
-	if m.current.values[k] = string(value); k.bucket == plain {
+	m.current.values[k] = string(value)
+	if k.bucket == plain {
 		m.state.Space(3).Put([]byte(k.name), value)
 	} else {
 		m.state.Buckets(3).Put(k.bucket, []byte(k.name), value)
@@ -170,7 +172,8 @@ func (m *model) put(k key) {
 }
 
 func (m *model) delete(k key) {
-	if delete(m.current.values, k); k.bucket == plain {
+	delete(m.current.values, k)
+	if k.bucket == plain {
 		m.state.Space(3).Delete([]byte(k.name))
 	} else {
 		m.state.Buckets(3).Delete(k.bucket, []byte(k.name))
@@ -208,7 +211,8 @@ func (m *model) scan() error {
 		if m.state.Err() == nil && (!found || string(name) != want.name || string(value) != m.current.values[want]) {
 			m.Fatalf("scan from %#v: got %q, want %#v, %v", from, name, want, found)
 		}
-		switch from.name = want.name + "\x00"; m.rng.IntN(5) {
+		from.name = want.name + "\x00"
+		switch m.rng.IntN(5) {
 		case 0:
 			m.delete(want)
 		case 1:
@@ -349,7 +353,8 @@ func (m *model) open() error {
 	} else if m.end > 0 {
 		m.Rebuilt++
 	}
-	if err = m.feed(m.end, true); err == nil {
+	err = m.feed(m.end, true)
+	if err == nil {
 		m.state, err = store.Open(m.memory, m.copy)
 	}
 	return err
@@ -357,7 +362,8 @@ func (m *model) open() error {
 
 // Check fails the test unless every situation has occurred.
 func (c *Coverage) Check(t testing.TB) {
-	if t.Logf("%+v", *c); min(c.Full, c.Trims, c.Lost, c.Continued, c.Rebuilt) == 0 {
+	t.Logf("%+v", *c)
+	if min(c.Full, c.Trims, c.Lost, c.Continued, c.Rebuilt) == 0 {
 		t.Error("the runs missed a situation")
 	}
 }

@@ -61,7 +61,8 @@ var (
 	// belowProtocols are the layers below the protocols, which must not use the network
 	// themselves.
 	belowProtocols = []string{
-		"internal/record", "internal/lib/page", "internal/lib/codec", "internal/lib/amqpdata", "internal/store", "internal/replica", "internal/state", "internal/broker",
+		"internal/record", "internal/lib/page", "internal/lib/codec", "internal/lib/amqpdata",
+		"internal/store", "internal/replica", "internal/state", "internal/broker",
 	}
 	printCalls = []string{"Print", "Printf", "Println"}
 	// globalRand are the functions of math/rand/v2 that draw from the shared
@@ -74,15 +75,21 @@ var (
 
 var bans = []ban{
 	{
-		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go", "conn_writer.go", "websocket.go", "websocket_conn.go"}, // sockets have real deadlines
+		// Sockets have real deadlines.
+		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go", "conn_writer.go", "websocket.go", "websocket_conn.go"},
 		because: "use log time or internal/lib/clock, so that the simulator controls time",
 	},
 	{
-		path: "context", names: []string{"WithTimeout", "WithDeadline"}, in: []string{"internal/cluster/membership"}, exceptFiles: []string{"listen.go"},
-		because: "use the Environment, so that the simulator controls time",
+		path:        "context",
+		names:       []string{"WithTimeout", "WithDeadline"},
+		in:          []string{"internal/cluster/membership"},
+		exceptFiles: []string{"listen.go"},
+		because:     "use the Environment, so that the simulator controls time",
 	},
 	{
-		path: "github.com/polylog-mq/polylog/internal/broker", names: []string{"Await", "AwaitValue"}, in: []string{"internal/bridge", "internal/cluster"},
+		path:    "github.com/polylog-mq/polylog/internal/broker",
+		names:   []string{"Await", "AwaitValue"},
+		in:      []string{"internal/bridge", "internal/cluster"},
 		because: "background work waits with its context, so that it cannot hold up a shutdown",
 	},
 	{
@@ -135,7 +142,8 @@ var bans = []ban{
 		because: "plain comparisons read as well and fail as clearly",
 	},
 	{
-		path: "github.com/polylog-mq/polylog/internal/server/config", except: []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest", "test/suites/sqlnode"},
+		path:    "github.com/polylog-mq/polylog/internal/server/config",
+		except:  []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest", "test/suites/sqlnode"},
 		because: "packages take an Options struct; only the code that starts a server may read the configuration",
 	},
 	clientSDK("github.com/twmb/franz-go/pkg/kgo", "internal/cli", "internal/bridge", "internal/testkit/opstest"),
@@ -152,7 +160,8 @@ var bans = []ban{
 // to clocks, goroutines, sockets, files or random sources (ARCHITECTURE.md, "Pure state").
 var pureStd = []string{
 	"bytes", "cmp", "container/heap", "crypto/hmac", "crypto/md5", "crypto/pbkdf2", "crypto/sha256", "crypto/sha512", "crypto/subtle",
-	"encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt", "hash", "hash/crc32", "iter", "maps", "math", "math/big", "math/bits", "regexp", "slices",
+	"encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt", "hash",
+	"hash/crc32", "iter", "maps", "math", "math/big", "math/bits", "regexp", "slices",
 	"sort", "strconv", "strings", "unicode/utf8",
 }
 

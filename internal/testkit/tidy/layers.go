@@ -40,8 +40,10 @@ var layers = []layer{
 	{folder: "internal/store", order: []string{"bucket cache mapped", "*", "."}},
 	{folder: "internal/replica", order: []string{"."}},
 	{folder: "internal/state", order: []string{"*"}, pure: []string{
-		"internal/record", "internal/record/removal", "internal/lib/page", "internal/lib/codec", "internal/lib/deadline", "internal/lib/fault", "internal/lib/tombstone",
-		"internal/lib/immutable", "internal/lib/immutable/btree", "internal/lib/ipaddr", "internal/lib/regex", "internal/lib/kafkaconfig", "internal/lib/filterpolicy",
+		"internal/record", "internal/record/removal", "internal/lib/page",
+		"internal/lib/codec", "internal/lib/deadline", "internal/lib/fault", "internal/lib/tombstone",
+		"internal/lib/immutable", "internal/lib/immutable/btree", "internal/lib/ipaddr", "internal/lib/regex",
+		"internal/lib/kafkaconfig", "internal/lib/filterpolicy",
 	}},
 	{folder: "internal/broker", order: []string{"shard deadletter guard", "sqsmessage ignored", "*", "sns mqttstore", "."}},
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},

@@ -55,7 +55,8 @@ func renderLimits(t *testing.T, source string, all constants) (page string, name
 	t.Helper()
 	named = map[string]bool{}
 	check := func(name string) {
-		if named[name] = true; all[name] == nil && !strings.HasSuffix(name, ".*") {
+		named[name] = true
+		if all[name] == nil && !strings.HasSuffix(name, ".*") {
 			t.Errorf("there is no constant %s", name)
 		}
 	}
@@ -96,7 +97,13 @@ func withUnit(t *testing.T, n int64, unit string) string {
 		name string
 	}
 	sizes := []step{{1 << 30, " GiB"}, {1 << 20, " MiB"}, {1 << 10, " KiB"}, {1, " bytes"}}
-	times := []step{{int64(24 * time.Hour), " d"}, {int64(time.Hour), " h"}, {int64(time.Minute), " min"}, {int64(time.Second), " s"}, {int64(time.Millisecond), " ms"}}
+	times := []step{
+		{int64(24 * time.Hour), " d"},
+		{int64(time.Hour), " h"},
+		{int64(time.Minute), " min"},
+		{int64(time.Second), " s"},
+		{int64(time.Millisecond), " ms"},
+	}
 	u, ok := map[string]struct {
 		scale int64
 		steps []step

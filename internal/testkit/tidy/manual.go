@@ -76,7 +76,11 @@ func tooLong(pages []manualPage) (found []violation) {
 		}
 	}
 	if total > maxTourWords {
-		found = append(found, violation{tour[0], 1, fmt.Sprintf("%s have %d words together; the limit is %d", strings.Join(tour, ", "), total, maxTourWords)})
+		found = append(found, violation{
+			tour[0],
+			1,
+			fmt.Sprintf("%s have %d words together; the limit is %d", strings.Join(tour, ", "), total, maxTourWords),
+		})
 	}
 	return found
 }

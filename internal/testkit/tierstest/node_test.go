@@ -59,7 +59,11 @@ func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 func start(t *testing.T, url string) *node {
 	t.Helper()
 	mem := crashfs.New()
-	n := &node{t: t, disk: &disk{FS: mem}, buckets: map[string]*buckettest.Memory{"a": buckettest.NewMemory(nil), "b": buckettest.NewMemory(nil)}}
+	n := &node{
+		t:       t,
+		disk:    &disk{FS: mem},
+		buckets: map[string]*buckettest.Memory{"a": buckettest.NewMemory(nil), "b": buckettest.NewMemory(nil)},
+	}
 	n.options = tiers.Options{
 		URL: url, ObjectBytes: objectBytes, Background: func(f func()) { f() },
 		Open: func(url string) (bucket.Bucket, error) { return n.buckets[url], nil },
@@ -151,7 +155,8 @@ func (n *node) wantWhole(p *shard.Partition) {
 	if err != nil || len(all) != int(p.Replica().HighWatermark()-p.Replica().LogStartOffset()) {
 		n.t.Fatalf("a consumer reads %d records from %d to %d: %v", len(all), p.Replica().LogStartOffset(), p.Replica().HighWatermark(), err)
 	}
-	if err := n.Store.Read(new(store.Result), p.ID(), local-1, local, 1, true); local > p.Replica().LogStartOffset() && !errors.Is(err, store.ErrNotLocal) {
+	if err := n.Store.Read(new(store.Result), p.ID(), local-1, local, 1, true); local > p.Replica().LogStartOffset() &&
+		!errors.Is(err, store.ErrNotLocal) {
 		n.t.Fatalf("reading an evicted record from the store: %v", err)
 	}
 }

@@ -32,7 +32,8 @@ func TestUploadEvictAndCrash(t *testing.T) {
 		t.Errorf("status %+v", s)
 	}
 	n.crash()
-	if p = n.partition("t"); !slices.Equal(p.Replica().Tiered(), objects) {
+	p = n.partition("t")
+	if !slices.Equal(p.Replica().Tiered(), objects) {
 		t.Fatalf("after the crash the objects are %v", p.Replica().Tiered())
 	}
 	n.write(p, 100)
@@ -124,7 +125,8 @@ func TestAnOutageLosesAndLeaksNothing(t *testing.T) {
 	n.write(p, 100)
 	n.Advance(2 * time.Minute)
 	s := n.Tiers.Status()
-	if !errors.Is(s.Err, bucket.ErrDenied) || !n.Tiers.Unreachable() || s.FailedUploads != 1 || s.Released != 1 || s.WaitingBytes < 100*recordBytes {
+	if !errors.Is(s.Err, bucket.ErrDenied) || !n.Tiers.Unreachable() ||
+		s.FailedUploads != 1 || s.Released != 1 || s.WaitingBytes < 100*recordBytes {
 		t.Fatalf("status %+v", s)
 	}
 	if p.Replica().TieredEnd() != 0 || p.Replica().LocalStart() != 0 {
@@ -217,7 +219,8 @@ func TestAnEmptiedBucketStopsEviction(t *testing.T) {
 	n.Advance(2 * time.Minute)
 	n.disk.used = 85
 	n.Advance(time.Minute)
-	if err := n.Tiers.Status().Err; p.Replica().LocalStart() != 0 || len(n.bucket().Keys()) != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
+	err := n.Tiers.Status().Err
+	if p.Replica().LocalStart() != 0 || len(n.bucket().Keys()) != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
 		t.Errorf("%d records are evicted, the bucket has %v, and the error is %v", p.Replica().LocalStart(), n.bucket().Keys(), err)
 	}
 	if r := n.verify(); len(r.Missing) == 0 || !slices.Equal(r.Missing, p.Replica().Tiered()) {
@@ -251,7 +254,8 @@ func TestTheURLChangesOnlyToAPlaceWithAllObjects(t *testing.T) {
 	}
 	n.buckets["b"] = n.bucket().Clone()
 	n.Advance(time.Minute)
-	if s := n.Tiers.Status(); s.URL != "b" || s.NextURL != "" || s.ChangeErr != nil || s.Timeline != timeline || p.Replica().TieredEnd() == end {
+	s := n.Tiers.Status()
+	if s.URL != "b" || s.NextURL != "" || s.ChangeErr != nil || s.Timeline != timeline || p.Replica().TieredEnd() == end {
 		t.Fatalf("status %+v, and the records are tiered up to %d", s, p.Replica().TieredEnd())
 	}
 	n.wantWhole(p)
@@ -303,21 +307,24 @@ func TestAnUnmountedFolderGetsNoRecords(t *testing.T) {
 		p, marker := n.create("t", "local.retention.bytes=0"), n.Metadata.TierSetting().MarkerKey()
 		unmounted := !duringPut
 		n.bucket().SetFaults(func(c buckettest.Call) buckettest.Fault {
-			if unmounted = unmounted || c.Op == buckettest.Put; unmounted && c.Key == marker {
+			unmounted = unmounted || c.Op == buckettest.Put
+			if unmounted && c.Key == marker {
 				return buckettest.Fault{Err: bucket.ErrNotFound}
 			}
 			return buckettest.Fault{}
 		})
 		n.write(p, 100)
 		n.Advance(15 * time.Second)
-		if err := n.Tiers.Status().Err; p.Replica().TieredEnd() != 0 || p.Replica().LocalStart() != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
+		err := n.Tiers.Status().Err
+		if p.Replica().TieredEnd() != 0 || p.Replica().LocalStart() != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
 			t.Fatalf("%d records are tiered and %d evicted, and the error is %v", p.Replica().TieredEnd(), p.Replica().LocalStart(), err)
 		}
 		if !duringPut && n.stored() != 0 {
 			t.Errorf("the folder has %v", n.bucket().Keys())
 		}
 		n.bucket().Fail(nil)
-		if n.Advance(time.Minute); p.Replica().LocalStart() != 100 {
+		n.Advance(time.Minute)
+		if p.Replica().LocalStart() != 100 {
 			t.Errorf("with the folder back, %d records are evicted", p.Replica().LocalStart())
 		}
 		n.wantWhole(p)

@@ -65,7 +65,8 @@ func (n *node) sign(req *http.Request, key, service, body string) {
 	request := fmt.Sprintf("POST\n/\n\ncontent-type:%s\nhost:%s\nx-amz-date:%s\nx-amz-target:%s\n\n%s\n%x",
 		req.Header.Get("Content-Type"), req.Host, now, req.Header.Get("X-Amz-Target"), headers, sha256.Sum256([]byte(body)))
 	sum := []byte("AWS4the secret of the access key")
-	for _, part := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", now, scope, sha256.Sum256([]byte(request)))) {
+	for _, part := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x",
+		now, scope, sha256.Sum256([]byte(request)))) {
 		mac := hmac.New(sha256.New, sum)
 		mac.Write([]byte(part))
 		sum = mac.Sum(nil)
@@ -79,7 +80,8 @@ func without(v any, names ...string) any {
 	switch v := v.(type) {
 	case object:
 		for name, child := range v {
-			if without(child, names...); slices.Contains(names, name) {
+			without(child, names...)
+			if slices.Contains(names, name) {
 				delete(v, name)
 			}
 		}
@@ -111,7 +113,8 @@ func (n *node) sqsQueues() object {
 		attributes := n.aws(sqs+"GetQueueAttributes", `{"QueueUrl":%q,"AttributeNames":["All"]}`, url)["Attributes"]
 		messages := object{}
 		for {
-			got, _ := n.aws(sqs+"ReceiveMessage", `{"QueueUrl":%q,"MaxNumberOfMessages":10,"AttributeNames":["All"],"MessageAttributeNames":["All"]}`, url)["Messages"].([]any)
+			got, _ := n.aws(sqs+"ReceiveMessage", `{"QueueUrl":%q,"MaxNumberOfMessages":10,"AttributeNames":["All"],"MessageAttributeNames":["All"]}`,
+				url)["Messages"].([]any)
 			if len(got) == 0 {
 				break
 			}
@@ -120,7 +123,10 @@ func (n *node) sqsQueues() object {
 			}
 		}
 		all[url[strings.LastIndex(url, "/")+1:]] = object{
-			"attributes": attributes, "tags": n.aws(sqs+"ListQueueTags", `{"QueueUrl":%q}`, url)["Tags"], "messages": messages, "received": len(messages),
+			"attributes": attributes,
+			"tags":       n.aws(sqs+"ListQueueTags", `{"QueueUrl":%q}`, url)["Tags"],
+			"messages":   messages,
+			"received":   len(messages),
 		}
 	}
 	return all
@@ -134,7 +140,8 @@ func (n *node) kinesisStreams() object {
 		stream := n.aws(kinesis+"DescribeStream", `{"StreamName":%q}`, name)["StreamDescription"].(object)
 		for _, shard := range stream["Shards"].([]any) {
 			shard := shard.(object)
-			iterator := n.aws(kinesis+"GetShardIterator", `{"StreamName":%q,"ShardId":%q,"ShardIteratorType":"TRIM_HORIZON"}`, name, shard["ShardId"])
+			iterator := n.aws(kinesis+"GetShardIterator", `{"StreamName":%q,"ShardId":%q,"ShardIteratorType":"TRIM_HORIZON"}`,
+				name, shard["ShardId"])
 			shard["records"] = n.aws(kinesis+"GetRecords", `{"ShardIterator":%q}`, iterator["ShardIterator"])["Records"]
 		}
 		stream["tags"] = n.aws(kinesis+"ListTagsForStream", `{"StreamName":%q}`, name)["Tags"]

@@ -44,7 +44,10 @@ func repairYearAhead(t *testing.T, f *folder) {
 	f.clock = now
 	n := f.client(f.start(f.dir))
 	t.Cleanup(func() { n.s.Stop() })
-	n.call("guest:guest", "PUT", "/v1/topics/fresh", apitypes.NewTopic{Partitions: 1, Settings: map[string]string{"retention.ms": "7200000", "segment.ms": "60000"}}, nil)
+	n.call("guest:guest", "PUT", "/v1/topics/fresh", apitypes.NewTopic{
+		Partitions: 1,
+		Settings:   map[string]string{"retention.ms": "7200000", "segment.ms": "60000"},
+	}, nil)
 	// The entry of each write also applies the retention that has become due.
 	writeAfter := func(d time.Duration, wantStart int64) {
 		t.Helper()

@@ -31,7 +31,8 @@ func (n *node) contents() object {
 
 // readElsewhere reports whether an object is read through SQS, Kinesis, Redis or SQL.
 func readElsewhere(name string) bool {
-	return strings.Contains(name, "-sqs") || strings.Contains(name, "-kinesis") || strings.Contains(name, "-redis") || strings.Contains(name, "-sql")
+	return strings.Contains(name, "-sqs") || strings.Contains(name, "-kinesis") ||
+		strings.Contains(name, "-redis") || strings.Contains(name, "-sql")
 }
 
 // afterwards waits for the time-driven changes and returns the result: scheduled messages are
@@ -40,7 +41,9 @@ func (n *node) afterwards() any {
 	n.t.Helper()
 	for began := time.Now(); ; <-time.After(10 * time.Millisecond) {
 		transactions, by := n.transactions()
-		open := slices.ContainsFunc(slices.Collect(maps.Values(transactions)), func(x txnContents) bool { return x.State == "Ongoing" || strings.HasPrefix(x.State, "Prepare") })
+		open := slices.ContainsFunc(slices.Collect(maps.Values(transactions)), func(x txnContents) bool {
+			return x.State == "Ongoing" || strings.HasPrefix(x.State, "Prepare")
+		})
 		if !open && len(n.schedules()) == 0 && n.expired() {
 			written := n.topics(func(name string) bool { return strings.HasSuffix(name, ".transactions") }, by)
 			return map[string]any{

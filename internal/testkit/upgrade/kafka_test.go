@@ -193,7 +193,13 @@ func (n *node) records(c *partitionContents, from int64, batches []byte) (next i
 			if int64(r.Offset) < from {
 				return nil
 			}
-			x := recordContent{Offset: int64(r.Offset), Codec: h.Codec().String(), Time: n.moment(time.UnixMilli(r.Timestamp)), Key: brief(r.Key), Value: brief(r.Value)}
+			x := recordContent{
+				Offset: int64(r.Offset),
+				Codec:  h.Codec().String(),
+				Time:   n.moment(time.UnixMilli(r.Timestamp)),
+				Key:    brief(r.Key),
+				Value:  brief(r.Value),
+			}
 			if h.Control() {
 				x.Marker, x.Time = true, nil
 			}

@@ -54,7 +54,11 @@ func (n *node) schemas() object {
 	for _, subject := range slices.DeleteFunc(subjects, readElsewhere) {
 		parts := object{}
 		for _, path := range []string{
-			"subjects/*/versions", "subjects/*/versions?deleted=true", "subjects/*/versions/latest", "config/*?defaultToGlobal=true", "mode/*?defaultToGlobal=true",
+			"subjects/*/versions",
+			"subjects/*/versions?deleted=true",
+			"subjects/*/versions/latest",
+			"config/*?defaultToGlobal=true",
+			"mode/*?defaultToGlobal=true",
 		} {
 			var answer any
 			n.do("GET /v1/registry/"+strings.Replace(path, "*", subject, 1), nil, &answer)
@@ -125,7 +129,8 @@ func (n *node) post(url, body string, header http.Header, prepare func(*http.Req
 		n.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if answer, err = io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+	answer, err = io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
 		n.t.Fatalf("POST %s: %s %s, %v", url, resp.Status, answer, err)
 	}
 	return answer

@@ -22,7 +22,8 @@ func (n *node) healthRules() (all []string) {
 	var rules []apitypes.HealthRule
 	n.do("GET /v1/health/rules", nil, &rules)
 	for _, r := range rules {
-		all = append(all, fmt.Sprintf("%s/%s: mute %q, max lag %q, reason %q, temporary: %t", r.Kind, r.Name, r.Mute, r.MaxLag, r.Reason, !r.Until.IsZero()))
+		all = append(all, fmt.Sprintf("%s/%s: mute %q, max lag %q, reason %q, temporary: %t",
+			r.Kind, r.Name, r.Mute, r.MaxLag, r.Reason, !r.Until.IsZero()))
 	}
 	return all
 }

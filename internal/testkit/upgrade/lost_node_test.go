@@ -84,7 +84,8 @@ func (n *node) wantNoService(level uint32) *atomic.Bool {
 	status := func() string {
 		var c apitypes.Cluster
 		n.do("GET /v1/cluster", nil, &c)
-		return fmt.Sprintf("%s at level %d, led: %t, names node 3: %t", c.Health, c.Level, c.Leader != 0, strings.Contains(c.Why, "cannot reach node 3:"))
+		return fmt.Sprintf("%s at level %d, led: %t, names node 3: %t",
+			c.Health, c.Level, c.Leader != 0, strings.Contains(c.Why, "cannot reach node 3:"))
 	}
 	want := fmt.Sprintf("%s at level %d, led: true, names node 3: true", apitypes.ClusterStarting, level)
 	n.await("the status", want, status)
@@ -109,7 +110,8 @@ func (n *node) wantNoService(level uint32) *atomic.Bool {
 	}
 	n.await("the status", want, status)
 	for _, name := range []string{"node1", "node2"} {
-		if text, err := os.ReadFile(filepath.Join(n.dir, name, "FORMAT")); err != nil || string(text) != fmt.Sprintln("polylog data format", level) {
+		text, err := os.ReadFile(filepath.Join(n.dir, name, "FORMAT"))
+		if err != nil || string(text) != fmt.Sprintln("polylog data format", level) {
 			n.t.Errorf("%s has the format %q, want %d: %v", name, text, level, err)
 		}
 	}

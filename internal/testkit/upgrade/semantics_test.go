@@ -78,7 +78,8 @@ func (n *node) selects(query, want string) {
 		text, _ := json.Marshal(row)
 		rows = append(rows, string(text))
 	}
-	if slices.Sort(rows); strings.Join(rows, " ") != want {
+	slices.Sort(rows)
+	if strings.Join(rows, " ") != want {
 		n.t.Errorf("%s returns %s, want %s", query, rows, want)
 	}
 }

@@ -64,7 +64,8 @@ func (n *node) follow(source *node) {
 	n.t.Helper()
 	var copies []string
 	for _, era := range eras {
-		copies = append(copies, "/api/users/"+era+"-md5", "/api/policies/%2F/"+era+"-retry", "/api/exchanges/%2F/"+era+"-sns", "/api/permissions/%2F/"+era+"-sha512")
+		copies = append(copies, "/api/users/"+era+"-md5", "/api/policies/%2F/"+era+"-retry",
+			"/api/exchanges/%2F/"+era+"-sns", "/api/permissions/%2F/"+era+"-sha512")
 		source.do("POST /v1/topics/"+era+".zstd/records", "after the upgrade", nil)
 	}
 	for _, path := range copies {
@@ -80,7 +81,9 @@ func (n *node) follow(source *node) {
 		n.await(path, "404", func() string { return fmt.Sprint(n.call("guest:guest", "GET", path, nil, nil)) })
 	}
 	for _, era := range eras {
-		n.await("the end of the copy", fmt.Sprint(source.offset(era+".zstd", 0, -1)), func() string { return fmt.Sprint(n.offset(era+".zstd", 0, -1)) })
+		n.await("the end of the copy", fmt.Sprint(source.offset(era+".zstd", 0, -1)), func() string {
+			return fmt.Sprint(n.offset(era+".zstd", 0, -1))
+		})
 	}
 	n.awaitMirrored("following")
 	n.wantPreviousLevel()

@@ -119,7 +119,8 @@ func limitToLogin(n ops.Node, r *http.Request, object string, report *apitypes.H
 	report.Notes, report.Muted = nil, nil
 	for i := range report.Checks {
 		c := &report.Checks[i]
-		if c.Findings = nil; c.Status != apitypes.StatusOK {
+		c.Findings = nil
+		if c.Status != apitypes.StatusOK {
 			c.Message = "the details need " + monitorPermission
 		}
 	}
@@ -137,11 +138,13 @@ func readHealthRequest(query url.Values) (*healthcollector.Request, error) {
 			c.Name = text
 		case "max-lag":
 			c.MaxLag = new(time.Duration)
-			if *c.MaxLag, err = duration.Parse(text); err != nil || *c.MaxLag < 0 {
+			*c.MaxLag, err = duration.Parse(text)
+			if err != nil || *c.MaxLag < 0 {
 				return c, fmt.Errorf("max-lag is a duration like 90s or 5m, not %q", text)
 			}
 		case "max-messages":
-			if c.MaxDeadLetters, err = strconv.ParseInt(text, 10, 64); err != nil || c.MaxDeadLetters < 0 {
+			c.MaxDeadLetters, err = strconv.ParseInt(text, 10, 64)
+			if err != nil || c.MaxDeadLetters < 0 {
 				return c, fmt.Errorf("max-messages is a number from 0 on, not %q", text)
 			}
 		case "days":

@@ -149,7 +149,8 @@ func convertRecord(n *apitypes.NewRecord, r ops.IngestRecord) ops.IngestRecord {
 		r.Key = key
 	}
 	var text *string
-	if r.Value = n.Value; len(n.Value) == 0 || json.Unmarshal(n.Value, &text) == nil { // missing, null or a string
+	r.Value = n.Value
+	if len(n.Value) == 0 || json.Unmarshal(n.Value, &text) == nil { // missing, null or a string
 		r.Value = textOrBytes(text, n.ValueBase64)
 	}
 	for _, h := range n.Headers {

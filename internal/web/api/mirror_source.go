@@ -19,10 +19,11 @@ func mirrorSourceRoutes() []endpoint {
 		r.requestMedia, r.responseMedia = []string{polylog.MediaType}, polylog.MediaType
 		return r
 	}
-	shared := plain("GET /v1/mirror/definitions", "Read the definitions that a mirror copies, with the secrets of access keys and connectors", func(c *call) error {
-		c.sendToMirror("application/json", definitions.SharedDefinitions(c.node, c.URL.Query().Get("for")))
-		return nil
-	}, textParam("for", "The id of the asking cluster, in hexadecimal. The definitions that were copied from it are left out."))
+	shared := plain("GET /v1/mirror/definitions",
+		"Read the definitions that a mirror copies, with the secrets of access keys and connectors", func(c *call) error {
+			c.sendToMirror("application/json", definitions.SharedDefinitions(c.node, c.URL.Query().Get("for")))
+			return nil
+		}, textParam("for", "The id of the asking cluster, in hexadecimal. The definitions that were copied from it are left out."))
 	shared.responseMedia = "application/json"
 	return []endpoint{
 		shared,

@@ -39,11 +39,15 @@ func startMirrorJobs(c *call, asked apitypes.MirrorJobsStart) (*apitypes.MirrorJ
 	return definitions.StartJobs(c.Context(), c.ops, c.name(), &asked)
 }
 
-func mirrorAction(verb, summary string, act func(*mirrors.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error)) endpoint {
-	return withBodyAndResult("POST /v1/mirrors/{name}/"+verb, summary, func(c *call, asked apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
-		c.concernsMirror(asked.Topics, asked.DryRun)
-		return act(mirrors.For(c.ops), c.Context(), c.name(), &asked)
-	})
+func mirrorAction(
+	verb, summary string,
+	act func(*mirrors.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error),
+) endpoint {
+	return withBodyAndResult("POST /v1/mirrors/{name}/"+verb,
+		summary, func(c *call, asked apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+			c.concernsMirror(asked.Topics, asked.DryRun)
+			return act(mirrors.For(c.ops), c.Context(), c.name(), &asked)
+		})
 }
 
 // concernsMirror lets the audit log tell a dry run, and a switch of some topics, from one of all.

@@ -124,7 +124,12 @@ func describeManagement(summary, method, path string) object {
 
 // describeSQL describes a route of package ksql, which has its own errors and rights.
 func describeSQL(r *ksql.Route, types *schemaSet) object {
-	e := endpoint{summary: r.Summary, request: r.Request, response: r.Response, permission: "a login, and rights on the topics that it concerns"}
+	e := endpoint{
+		summary:    r.Summary,
+		request:    r.Request,
+		response:   r.Response,
+		permission: "a login, and rights on the topics that it concerns",
+	}
 	if r.Open {
 		e.permission = noPermission
 	}
@@ -151,7 +156,8 @@ func describeOperation(r *endpoint, method, path string, types *schemaSet) objec
 	default:
 		status = "204"
 	}
-	if responses[status] = success; r.responseHeaders != nil {
+	responses[status] = success
+	if r.responseHeaders != nil {
 		headers := object{}
 		for _, h := range r.responseHeaders {
 			headers[h.name] = object{"description": h.doc, "schema": object{"type": h.kind}}

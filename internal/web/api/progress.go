@@ -15,7 +15,9 @@ var progressParam = flagParam("progress", `Answer with JSON lines: {"progress": 
 
 // withProgress is withBodyAndResult for a long operation. On request its response is a stream of
 // apitypes.ProgressLine, which also keeps proxies from closing the connection as idle.
-func withProgress[B, R any](pattern, summary string, run func(*storage.Operator, context.Context, B, storage.Reporter) (R, error)) endpoint {
+func withProgress[B, R any](
+	pattern, summary string, run func(*storage.Operator, context.Context, B, storage.Reporter) (R, error),
+) endpoint {
 	return withBodyAndResult(pattern, summary, func(c *call, body B) (R, error) {
 		return streamProgress(c, func(report storage.Reporter) (R, error) { return run(storage.For(c.ops), c.Context(), body, report) })
 	}, progressParam)

@@ -55,7 +55,8 @@ func deleteQueue(c *call) (n apitypes.Count, err error) {
 	ifUnused, errUnused := c.flag("if-unused")
 	ifEmpty, errEmpty := c.flag("if-empty")
 	permanent, errPermanent := c.permanent()
-	if err = cmp.Or(errUnused, errEmpty, errPermanent); err == nil {
+	err = cmp.Or(errUnused, errEmpty, errPermanent)
+	if err == nil {
 		n, err = c.ops.DeleteQueue(c.Context(), c.name(), ifUnused, ifEmpty, permanent)
 		c.reportTrash(n.Trash)
 	}

@@ -11,7 +11,8 @@ func scheduleRoutes() []endpoint {
 	operatorParam := flagParam("operator", "Use operator policies, which limit what other policies and clients set.")
 	return []endpoint{
 		withResult("GET /v1/queues/{name}/schedule", "List scheduled messages", listSchedule,
-			numberParam("from", "The earliest due time, in Unix milliseconds."), numberParam("max", "The most messages to return. The default is 100.")).
+			numberParam("from", "The earliest due time, in Unix milliseconds."),
+			numberParam("max", "The most messages to return. The default is 100.")).
 			needs("describe on the queue"),
 		withBody("POST /v1/queues/{name}/schedule/cancel", "Delete a scheduled message", cancelScheduled).needs("read on the queue"),
 		withBody("POST /v1/queues/{name}/schedule/now", "Deliver a scheduled message now", deliverNow).needs("read on the queue"),

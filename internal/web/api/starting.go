@@ -32,7 +32,8 @@ func whileStarting(n ops.Node, next http.Handler) http.Handler {
 			return
 		}
 		if !n.Trusts(listen.Caller(r)) {
-			fail(w, ops.Errorf(ops.Unavailable, "%w", errors.New(cmp.Or(upgradeWaitsFor(n), "the server is starting; its log says what it waits for"))))
+			fail(w, ops.Errorf(ops.Unavailable, "%w",
+				errors.New(cmp.Or(upgradeWaitsFor(n), "the server is starting; its log says what it waits for"))))
 			return
 		}
 		answer := apitypes.Cluster{Why: n.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}

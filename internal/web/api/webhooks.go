@@ -13,9 +13,12 @@ import (
 
 func webhookRoutes() []endpoint {
 	return []endpoint{{
-		pattern: "POST /v1/webhooks/{name}", summary: "Write a signed request's body to the topic or queue of a webhook source", permission: noPermission,
+		pattern:      "POST /v1/webhooks/{name}",
+		summary:      "Write a signed request's body to the topic or queue of a webhook source",
+		permission:   noPermission,
 		query:        []parameter{textParam("tenant", `The connector's vhost. The default is "/".`)},
-		requestMedia: []string{"*/*"}, response: reflect.TypeFor[apitypes.Produced](),
+		requestMedia: []string{"*/*"},
+		response:     reflect.TypeFor[apitypes.Produced](),
 		unguarded: func(n ops.Node) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if written, err := receiveWebhook(&call{Request: r, node: n, w: w}); err != nil {

@@ -47,7 +47,8 @@ func New(n ops.Node, prefix string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c, entry := &call{Request: r, w: w, node: n}, audit.RequestOf(r.Context())
 		route := c.match(routes, strings.TrimPrefix(r.URL.EscapedPath(), prefix))
-		if entry.Who.Tenant, entry.Target = c.tenant, c.name; route == nil {
+		entry.Who.Tenant, entry.Target = c.tenant, c.name
+		if route == nil {
 			write(w, c.status, rest.Error{Code: c.status, Message: "Kafka Connect's API has no " + r.Method + " " + r.URL.Path})
 			return
 		}
@@ -75,7 +76,8 @@ func (c *call) match(routes []Route, path string) *Route {
 	for i := range segments {
 		segments[i], _ = url.PathUnescape(segments[i]) // EscapedPath is always valid
 	}
-	if c.tenant = c.URL.Query().Get("tenant"); len(segments) > 1 && segments[0] == "vhost" {
+	c.tenant = c.URL.Query().Get("tenant")
+	if len(segments) > 1 && segments[0] == "vhost" {
 		c.tenant, segments = segments[1], append(segments[2:], "")[:max(len(segments)-2, 1)]
 	}
 	c.status = http.StatusNotFound
@@ -89,7 +91,8 @@ func (c *call) match(routes []Route, path string) *Route {
 		if matches < len(pattern) {
 			continue
 		}
-		if c.status = http.StatusMethodNotAllowed; routes[i].Method == c.Method {
+		c.status = http.StatusMethodNotAllowed
+		if routes[i].Method == c.Method {
 			padded := append(slices.Clip(segments), "", "", "")
 			c.name, c.task = padded[1], padded[3]
 			return &routes[i]
@@ -118,7 +121,8 @@ func (c *call) admit(route *Route) error {
 		return ops.Errorf(ops.Unauthenticated, "%w", err)
 	}
 	if who.Name == "" && !c.node.Trusts(who) {
-		return ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s", cmp.Or(who.NotLocal, "it comes from another machine"))
+		return ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s",
+			cmp.Or(who.NotLocal, "it comes from another machine"))
 	}
 	o, err := ops.NewOperator(c.node, who, "")
 	if err == nil {

@@ -232,7 +232,8 @@ func alterOffsets(c *call, body rest.Offsets) (rest.Message, error) {
 	if len(body.Offsets) == 0 {
 		return rest.Message{}, ops.Errorf(ops.Invalid, "the request lists no offsets: to reset all, use DELETE")
 	}
-	return rest.Message{Message: "The offsets for this connector have been altered successfully"}, c.SetOffsets(c.Context(), c.name, body.Offsets)
+	return rest.Message{Message: "The offsets for this connector have been altered successfully"},
+		c.SetOffsets(c.Context(), c.name, body.Offsets)
 }
 
 func requestSnapshot(c *call, body rest.Snapshot) (rest.Message, error) {

@@ -52,7 +52,8 @@ func acls(q *request) (*view, error) {
 	}
 	p, isStored := &aclsPage{Stored: len(stored)}, map[apitypes.Rule]bool{}
 	for _, r := range stored {
-		if isStored[r] = true; r.Permission == "deny" {
+		isStored[r] = true
+		if r.Permission == "deny" {
 			p.Denials++
 		}
 	}

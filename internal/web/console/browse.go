@@ -98,7 +98,8 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 	slices.SortStableFunc(all, order)
 	for i := len(all) - 1; i >= pageRows; i-- { // these belong to the next page
 		m := all[i]
-		if b.next[m.Partition] = record.Offset(m.Offset); b.back {
+		b.next[m.Partition] = record.Offset(m.Offset)
+		if b.back {
 			b.next[m.Partition]++
 		}
 	}
@@ -133,7 +134,8 @@ func (b *browsing) read(ctx context.Context, q *browse.Log, most int) (some []*m
 	}
 	next = end
 	err = q.Forward(ctx, from, next, func(rec *record.Record, at int64) bool {
-		if most--; take(rec, at) && most > 0 {
+		most--
+		if take(rec, at) && most > 0 {
 			return true
 		}
 		next = rec.Offset + 1

@@ -53,7 +53,8 @@ var reasons = map[string]struct{ why, how, summary string }{
 func reasonOf(rec *record.Record, history []apitypes.Hop) (why, how string) {
 	if len(history) > 0 {
 		known, ok := reasons[history[0].Reason]
-		if why, how = known.why, known.how; !ok {
+		why, how = known.why, known.how
+		if !ok {
 			why, how = history[0].Reason, "dead-lettered"
 		}
 		if n := history[0].Count; n > 1 {
@@ -101,7 +102,8 @@ type dead struct {
 func newDeadLetter(q *browse.Log, rec *record.Record, died int64, whole bool) *dead {
 	history := browse.PathOf(rec)
 	d := &dead{message: *newMessage(q, rec, whole), Died: died, Story: history}
-	if d.Why, d.How = reasonOf(rec, history); d.Why == "" {
+	d.Why, d.How = reasonOf(rec, history)
+	if d.Why == "" {
 		d.Why, d.How = "Published directly to the dead-letter queue", "sent by a client"
 	}
 	var reason string
@@ -175,7 +177,8 @@ func (c *console) scan(ctx context.Context, o *browse.Operator, q *browse.Log) (
 		why.Count++
 		why.First = d.Died
 		why.times = append(why.times, d.Died)
-		if shown[d.Cause]++; shown[d.Cause] <= pageRows {
+		shown[d.Cause]++
+		if shown[d.Cause] <= pageRows {
 			newDecoder(o, q).apply(&d.message, rec)
 			x.newest = append(x.newest, d)
 		}

@@ -66,7 +66,9 @@ func onNode(act func(*cluster.Operator, context.Context, record.NodeID) error, o
 }
 
 // forOne adapts an action on several nodes to onNode.
-func forOne(act func(*cluster.Operator, context.Context, ...record.NodeID) error) func(*cluster.Operator, context.Context, record.NodeID) error {
+func forOne(
+	act func(*cluster.Operator, context.Context, ...record.NodeID) error,
+) func(*cluster.Operator, context.Context, record.NodeID) error {
 	return func(o *cluster.Operator, ctx context.Context, id record.NodeID) error { return act(o, ctx, id) }
 }
 

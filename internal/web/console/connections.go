@@ -134,5 +134,10 @@ func (r *connectionRow) closing() map[string]string {
 	if r.Holds > 0 {
 		holds = "The " + count(r.Holds, "message") + " that it holds will be requeued."
 	}
-	return map[string]string{"connection": r.Name, "node": strconv.FormatUint(r.Node, 10), "title": "Close the connection of " + r.Client + "?", "holds": holds}
+	return map[string]string{
+		"connection": r.Name,
+		"node":       strconv.FormatUint(r.Node, 10),
+		"title":      "Close the connection of " + r.Client + "?",
+		"holds":      holds,
+	}
 }

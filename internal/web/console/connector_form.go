@@ -78,7 +78,8 @@ func openConnectorForm(q *request, c *connectors.Operator) (*view, error) {
 
 // load looks up the connector that is edited.
 func (f *connectorForm) load() (err error) {
-	if f.edited, err = f.connectors.Get(f.Name); err == nil {
+	f.edited, err = f.connectors.Get(f.Name)
+	if err == nil {
 		f.masked = f.connectors.Masked(f.connectors.Describe(f.edited).Config)
 	}
 	return err
@@ -95,7 +96,8 @@ func (f *connectorForm) fingerprint() string {
 func withConnectorForm(act func(*request, *connectorForm) (*view, error)) func(*request) (*view, error) {
 	return withConnectors(func(q *request, c *connectors.Operator) (v *view, err error) {
 		f := &connectorForm{connectors: c}
-		if err = f.read(q); err == nil {
+		err = f.read(q)
+		if err == nil {
 			audit.RequestOf(q.Context()).Target = f.Name // which may have been pasted
 			v, err = act(q, f)
 		}
@@ -157,7 +159,8 @@ func (f *connectorForm) readText() error {
 // settings returns the draft with the connector's name and its stored secrets.
 func (f *connectorForm) settings() rest.Config {
 	config := maps.Clone(f.draft)
-	if config[nameSetting] = f.Name; f.edited != nil {
+	config[nameSetting] = f.Name
+	if f.edited != nil {
 		for name, stored := range f.connectors.Describe(f.edited).Config {
 			if config[name] == rest.Hidden {
 				config[name] = stored
@@ -183,7 +186,8 @@ func reshapeConnectorForm(q *request, f *connectorForm) (*view, error) {
 		list, alias, _ := strings.Cut(strings.TrimSuffix(prefix, "."), ".")
 		sections := f.connectors.Sections(f.draft)
 		maps.DeleteFunc(f.draft, func(name, _ string) bool { return sectionOf(sections, name).Prefix == prefix })
-		if f.draft[list] = strings.Join(slices.DeleteFunc(f.aliases(list), func(a string) bool { return a == alias }), ","); f.draft[list] == "" {
+		f.draft[list] = strings.Join(slices.DeleteFunc(f.aliases(list), func(a string) bool { return a == alias }), ",")
+		if f.draft[list] == "" {
 			delete(f.draft, list)
 		}
 	}
@@ -226,7 +230,13 @@ func putConnector(q *request, f *connectorForm) (*view, error) {
 	if faults, err := f.validate(q); err != nil || faults > 0 {
 		return nil, cmp.Or(err, wrong("nothing was saved: the settings have %s", count(faults, "error")))
 	}
-	stored, created, err := f.connectors.Put(q.Context(), connect.Request{Name: f.Name, Config: f.settings(), Create: f.edited == nil, State: f.State, Based: f.edited})
+	stored, created, err := f.connectors.Put(q.Context(), connect.Request{
+		Name:   f.Name,
+		Config: f.settings(),
+		Create: f.edited == nil,
+		State:  f.State,
+		Based:  f.edited,
+	})
 	if err != nil {
 		return nil, err
 	}

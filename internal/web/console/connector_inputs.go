@@ -62,7 +62,8 @@ func (f *connectorForm) layOut() {
 			converters = append(converters, p.Class)
 		}
 	}
-	if f.Class = f.connectors.Class(f.draft[classSetting]); f.Class == nil {
+	f.Class = f.connectors.Class(f.draft[classSetting])
+	if f.Class == nil {
 		return
 	}
 	placed, awkward := f.withoutInputs()
@@ -74,7 +75,8 @@ func (f *connectorForm) layOut() {
 			if placed[row.Name] {
 				continue
 			}
-			if placed[row.Name] = true; isConverter(row.Name) {
+			placed[row.Name] = true
+			if isConverter(row.Name) {
 				row.Values = converters
 			}
 			f.place(s.Prefix, &row)
@@ -84,7 +86,8 @@ func (f *connectorForm) layOut() {
 	for _, name := range slices.Sorted(maps.Keys(f.draft)) {
 		if !placed[name] {
 			row := plugin.Setting{Name: name, Group: otherSettings}
-			if placed[name] = true; masked[name] == rest.Hidden {
+			placed[name] = true
+			if masked[name] == rest.Hidden {
 				row.Type = plugin.Password
 			}
 			f.place("", &row)
@@ -158,7 +161,8 @@ func (f *connectorForm) place(prefix string, row *plugin.Setting) {
 		i, f.Groups = len(f.Groups), append(f.Groups, &settingGroup{Title: title, Step: step})
 	}
 	g := f.Groups[i]
-	if g.Inputs = append(g.Inputs, in); f.draft[in.Name] != "" {
+	g.Inputs = append(g.Inputs, in)
+	if f.draft[in.Name] != "" {
 		g.Given++
 	}
 	g.Open = g.Open || len(in.Errors)+len(in.Warnings) > 0 || in.Required && f.draft[in.Name] == ""
@@ -167,11 +171,19 @@ func (f *connectorForm) place(prefix string, row *plugin.Setting) {
 func (f *connectorForm) input(row *plugin.Setting) settingInput {
 	value, result := f.draft[row.Name], f.results[row.Name]
 	in := settingInput{
-		Name: row.Name, Value: value, Default: row.Default, Doc: row.Doc, Required: row.Required && row.Default == "" && f.draft[row.Fallback] == "",
-		Secret: row.Type == plugin.Password, Reshapes: isConverter(row.Name), Errors: result.Errors, Warnings: result.Warnings,
+		Name:     row.Name,
+		Value:    value,
+		Default:  row.Default,
+		Doc:      row.Doc,
+		Required: row.Required && row.Default == "" && f.draft[row.Fallback] == "",
+		Secret:   row.Type == plugin.Password,
+		Reshapes: isConverter(row.Name),
+		Errors:   result.Errors,
+		Warnings: result.Warnings,
 	}
 	if f.masked[row.Name] == rest.Hidden {
-		if in.Secret, in.Stored, in.Keep = true, true, value != ""; value == rest.Hidden {
+		in.Secret, in.Stored, in.Keep = true, true, value != ""
+		if value == rest.Hidden {
 			in.Value = ""
 		}
 		return in

@@ -41,7 +41,13 @@ func (q *request) connectors() *connectors.Operator {
 // connectorStates lists the states from the worst to the best.
 var connectorStates = []string{rest.Failed, rest.Unhealthy, rest.Unassigned, rest.Starting, rest.Paused, rest.Stopped, rest.Running}
 
-var connectorMarks = map[string]string{rest.Failed: "bad", rest.Unhealthy: "warn", rest.Unassigned: "warn", rest.Paused: "off", rest.Stopped: "off"}
+var connectorMarks = map[string]string{
+	rest.Failed:     "bad",
+	rest.Unhealthy:  "warn",
+	rest.Unassigned: "warn",
+	rest.Paused:     "off",
+	rest.Stopped:    "off",
+}
 
 // connectorState is the state of a connector or a task, for the template "mark".
 type connectorState struct{ Mark, Word, Why string }
@@ -208,12 +214,14 @@ func setConnectorState(state, outcome string) connectorHandler {
 var (
 	pauseConnector   = setConnectorState(rest.Paused, "The connector %s was paused.")
 	stopConnector    = setConnectorState(rest.Stopped, "The connector %s was stopped.")
-	restartConnector = connectorAction("The connector %s was restarted.", func(ctx context.Context, c *connectors.Operator, name string) error {
-		return c.Restart(ctx, name, false)
-	})
-	resetConnector = connectorAction("The offsets of the connector %s were reset.", func(ctx context.Context, c *connectors.Operator, name string) error {
-		return c.SetOffsets(ctx, name, nil)
-	})
+	restartConnector = connectorAction("The connector %s was restarted.",
+		func(ctx context.Context, c *connectors.Operator, name string) error {
+			return c.Restart(ctx, name, false)
+		})
+	resetConnector = connectorAction("The offsets of the connector %s were reset.",
+		func(ctx context.Context, c *connectors.Operator, name string) error {
+			return c.SetOffsets(ctx, name, nil)
+		})
 )
 
 func resumeConnector(q *request, c *connectors.Operator) (*view, error) {
@@ -228,7 +236,8 @@ func resumeConnector(q *request, c *connectors.Operator) (*view, error) {
 
 // RolledBack reports whether the connector has failed in a way that accepting a rollback ends.
 func (p connectorPage) RolledBack() bool {
-	return p.Asked == rest.Failed && slices.ContainsFunc(p.Problems, func(problem string) bool { return strings.Contains(problem, plugin.AcceptCommand) })
+	return p.Asked == rest.Failed &&
+		slices.ContainsFunc(p.Problems, func(problem string) bool { return strings.Contains(problem, plugin.AcceptCommand) })
 }
 
 func snapshotConnector(q *request, c *connectors.Operator) (*view, error) {

@@ -58,7 +58,8 @@ func TestConnectorEdit(t *testing.T) {
 		}
 		return w.s.Connectors().Describe(x).Config
 	}
-	based := regexp.MustCompile(`name="based" value="([^"]+)"`).FindStringSubmatch(w.see("connector-form?name=hook", `value="GitHub" selected`))[1]
+	based := regexp.MustCompile(`name="based" value="([^"]+)"`).FindStringSubmatch(w.see("connector-form?name=hook",
+		`value="GitHub" selected`))[1]
 	form := func(field, value string) url.Values {
 		v := url.Values{
 			"name": {"hook"}, "based": {html.UnescapeString(based)}, "class": {"HttpSource"},
@@ -77,7 +78,8 @@ func TestConnectorEdit(t *testing.T) {
 		t.Errorf("the settings are %v, want %v", got, want)
 	}
 	w.refused(http.MethodPost, "put-connector", form("based", ""), http.StatusBadRequest, "only stands for a secret")
-	w.refused(http.MethodPost, "connector-form", url.Values{"text": {"connector.class=Jms"}}, http.StatusBadRequest, "connector.class=Jms</textarea>")
+	w.refused(http.MethodPost, "connector-form", url.Values{"text": {"connector.class=Jms"}},
+		http.StatusBadRequest, "connector.class=Jms</textarea>")
 	w.do("delete-connector", url.Values{"name": {"hook"}}, "was deleted", "Deleted connectors")
 	w.refused(http.MethodPost, "put-connector", form("set.headers", "Other"), http.StatusNotFound, `value="Other"`)
 }
@@ -85,7 +87,13 @@ func TestConnectorEdit(t *testing.T) {
 func TestConnectorNameIsTakenUntilDeleted(t *testing.T) {
 	w := startWithHook(t)
 	w.see("connector?name=hook", "Running")
-	same := url.Values{"name": {"hook"}, "class": {"HttpSource"}, "set.topic": {"pushes"}, "set.signature.scheme": {"github"}, "set.signing.secret": {hookSecret}}
+	same := url.Values{
+		"name":                 {"hook"},
+		"class":                {"HttpSource"},
+		"set.topic":            {"pushes"},
+		"set.signature.scheme": {"github"},
+		"set.signing.secret":   {hookSecret},
+	}
 	w.refused(http.MethodPost, "test-connector", same, http.StatusConflict, "already exists")
 	w.do("delete-connector", url.Values{"name": {"hook"}}, "Its position is kept for a week", ">Forget<", `name="forget" value="on"`)
 	w.do("delete-connector", url.Values{"name": {"hook"}, "forget": {"on"}}, "No connectors yet")

@@ -73,7 +73,8 @@ func (w *world) ask(method, path string, form url.Values) (status int, page stri
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if r.Host = w.host; form != nil {
+	r.Host = w.host
+	if form != nil {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	client := w.http
@@ -90,7 +91,8 @@ func (w *world) ask(method, path string, form url.Values) (status int, page stri
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if policy := a.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+	policy := a.Header.Get("Content-Security-Policy")
+	if !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
 		w.t.Errorf("%s: the policy is %q", path, policy)
 	}
 	return a.StatusCode, string(body)
@@ -139,7 +141,8 @@ func (w *world) queue(name, dead string) *queues.Queue {
 	s := queues.DefaultQueueSettings()
 	s.DeadLetter, s.DeadLetterKey = dead != "", dead
 	q, err := broker.AwaitValueContext(w.t.Context(), func(done func(*queues.Queue, error)) {
-		w.s.Broker().DeclareQueue(nil, &broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *queues.Queue, _ bool, err error) { done(q, err) })
+		w.s.Broker().DeclareQueue(nil, &broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s},
+			func(q *queues.Queue, _ bool, err error) { done(q, err) })
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -178,7 +181,9 @@ func (w *world) kill(q *queues.Queue, n int) {
 			})
 		})
 		if err == nil {
-			err = broker.AwaitContext(w.t.Context(), func(done func(error)) { b.Queues.Settle(session, queues.Reject, []queues.LeaseID{lease}, done) })
+			err = broker.AwaitContext(w.t.Context(), func(done func(error)) {
+				b.Queues.Settle(session, queues.Reject, []queues.LeaseID{lease}, done)
+			})
 		}
 		if err != nil {
 			w.t.Fatal(err)
@@ -223,12 +228,17 @@ func TestLogin(t *testing.T) {
 	w.queue("other", "")
 	w.host = "broker.example"
 	b := w.s.Broker()
-	for _, u := range []metadata.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
+	for _, u := range []metadata.UserSpec{
+		{Name: "ann", Password: "one", Tags: []string{"management"}},
+		{Name: "bob", Password: "two"},
+		{Name: "root", Password: "three", Tags: []string{"administrator"}},
+	} {
 		if _, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) { b.Metadata.PutUser(nil, &u, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission(nil, "ann", "/", "^app", "^app", "^app", done) }); err != nil {
+	err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission(nil, "ann", "/", "^app", "^app", "^app", done) })
+	if err != nil {
 		t.Fatal(err)
 	}
 	login := func(user, password string) url.Values {
@@ -261,12 +271,14 @@ func TestRedrive(t *testing.T) {
 	w := start(t)
 	dead, work := w.queue("work.failed", ""), w.queue("work", "work.failed")
 	for i := range 30 {
-		w.send(work, fmt.Sprintf(`{"id":%d,"currency":"eur"}`, 9007199254740993+i), "x-exception-message", fmt.Sprintf("currency eur is unknown, request %d", i))
+		w.send(work, fmt.Sprintf(`{"id":%d,"currency":"eur"}`, 9007199254740993+i),
+			"x-exception-message", fmt.Sprintf("currency eur is unknown, request %d", i))
 	}
 	w.send(work, "<b>odd</b>", "x-exception-message", "<script>alert(1)</script>")
 	w.kill(work, 31)
 	w.c.Sample()
-	page := w.see("dead-letters", "31 dead letters, 30 of them for one reason", "currency eur is unknown", "&lt;script&gt;alert(1)", "Rejected in work", "9007199254741022")
+	page := w.see("dead-letters", "31 dead letters, 30 of them for one reason",
+		"currency eur is unknown", "&lt;script&gt;alert(1)", "Rejected in work", "9007199254741022")
 	if strings.Contains(page, "<script>alert") || strings.Contains(page, "<b>odd") {
 		t.Error("text of a message became HTML")
 	}
@@ -324,7 +336,8 @@ func (w *world) first(q *queues.Queue) (value string) {
 func (w *world) topic(name string, partitions int32) []*queues.Queue {
 	w.t.Helper()
 	done := make(chan []metadata.TopicResult, 1)
-	w.s.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done <- r })
+	w.s.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}},
+		false, func(r []metadata.TopicResult) { done <- r })
 	if r := <-done; r[0].Err != nil {
 		w.t.Fatal(r[0].Err)
 	}
@@ -353,7 +366,8 @@ func TestMessages(t *testing.T) {
 			}
 			seen[id] = true
 		}
-		if _, next, _ = strings.Cut(page, `<p class="more">`); !strings.Contains(next, "Older messages") {
+		_, next, _ = strings.Cut(page, `<p class="more">`)
+		if !strings.Contains(next, "Older messages") {
 			break
 		}
 		_, next, _ = strings.Cut(next, `href="`)
@@ -371,9 +385,15 @@ func TestMessages(t *testing.T) {
 	w.refused(http.MethodGet, "messages?name=orders&partition=3", nil, 400, "no partition 3")
 	w.refused(http.MethodGet, "messages?name=none", nil, 404, "none")
 
-	w.do("produce", url.Values{"name": {"orders"}, "key": {"k"}, "value": {"two\r\nlines"}, "headers": {"a: 1\r\nb:2\r\n"}}, "1 message was written", "two lines")
+	w.do(
+		"produce",
+		url.Values{"name": {"orders"}, "key": {"k"}, "value": {"two\r\nlines"}, "headers": {"a: 1\r\nb:2\r\n"}},
+		"1 message was written",
+		"two lines",
+	)
 	w.refused(http.MethodPost, "produce", url.Values{"name": {"orders"}, "as": {"hex"}, "value": {"xyz"}}, 400, "not hexadecimal")
-	if status, lines := w.ask(http.MethodGet, "download?name=orders&find=key:k", nil); status != 200 || !strings.Contains(lines, `"key":"k","value":"two\nlines","headers":[{"name":"a","value":"1"},{"name":"b","value":"2"}]}`) {
+	status, lines := w.ask(http.MethodGet, "download?name=orders&find=key:k", nil)
+	if status != 200 || !strings.Contains(lines, `"key":"k","value":"two\nlines","headers":[{"name":"a","value":"1"},{"name":"b","value":"2"}]}`) {
 		t.Errorf("%d %s", status, lines)
 	}
 
@@ -382,7 +402,8 @@ func TestMessages(t *testing.T) {
 	for i := range 3 {
 		w.send(q, fmt.Sprint("job ", i))
 	}
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(int64, error)) { q.Discard(nil, []record.Offset{1}, []int{5}, done) }); err != nil {
+	_, err := broker.AwaitValueContext(t.Context(), func(done func(int64, error)) { q.Discard(nil, []record.Offset{1}, []int{5}, done) })
+	if err != nil {
 		t.Fatal(err)
 	}
 	if page := w.see("messages?name=jobs", "job 0", "job 2", "2 messages."); strings.Contains(page, "job 1") {

@@ -43,7 +43,8 @@ func (h *history) stillHeld(target *browse.Log, source string) int64 {
 	t.census = c
 	for _, name := range t.from {
 		if d := h.deaths[name]; d != nil && d.reason.target == target {
-			if all += d.Count; name.Name == source {
+			all += d.Count
+			if name.Name == source {
 				own = d.Count
 			}
 		}

@@ -129,8 +129,14 @@ func (q *request) drawBindings(of string) (*drawing, error) {
 func (q *request) drawBinding(b *apitypes.Binding, from, to int) boundLine {
 	half := (drawnFrom + drawnTo) / 2
 	l := boundLine{
-		Path: "M" + count2(drawnFrom, from) + "C" + count2(half, from) + " " + count2(half, to) + " " + count2(drawnTo, to),
-		Y:    to, Key: b.Key, To: b.Destination, Href: q.link("queue", "name", b.Destination), Kind: "queue", Source: b.Source, Arguments: argumentsText(b.Arguments),
+		Path:      "M" + count2(drawnFrom, from) + "C" + count2(half, from) + " " + count2(half, to) + " " + count2(drawnTo, to),
+		Y:         to,
+		Key:       b.Key,
+		To:        b.Destination,
+		Href:      q.link("queue", "name", b.Destination),
+		Kind:      "queue",
+		Source:    b.Source,
+		Arguments: argumentsText(b.Arguments),
 	}
 	for name := range b.Arguments {
 		attribute, ok := strings.CutPrefix(name, "x-sns-")
@@ -165,7 +171,9 @@ func exchangeView(q *request) (*view, error) {
 		return nil, err
 	}
 	p := &exchangePage{
-		exchangeRow: &exchangeRow{x, routing.For(q.ops).ExchangeUse(name)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil,
+		exchangeRow: &exchangeRow{x, routing.For(q.ops).ExchangeUse(name)},
+		Own:         strings.HasPrefix(name, "amq."),
+		MayAlter:    q.may(access.Alter, access.Exchange, name) == nil,
 	}
 	p.MayPublish = !x.Internal && q.may(access.Produce, access.Exchange, name) == nil
 	p.SNS = q.snsPartOf(name)
@@ -181,7 +189,8 @@ func newExchange(q *request) (*view, error) {
 		}
 		return q.done("exchange", []string{"name", name}, "The SNS topic %s was created.", name)
 	}
-	if _, _, err := routing.For(q.ops).DeclareExchange(q.Context(), name, &apitypes.NewExchange{Type: q.FormValue("type"), Durable: true}); err != nil {
+	_, _, err := routing.For(q.ops).DeclareExchange(q.Context(), name, &apitypes.NewExchange{Type: q.FormValue("type"), Durable: true})
+	if err != nil {
 		return nil, err
 	}
 	return q.done("exchange", []string{"name", name}, "The exchange %s was created.", name)

@@ -37,7 +37,8 @@ func TestTrace(t *testing.T) {
 	if x.last(1) != 7 || x.last(0) < 4950 {
 		t.Errorf("the last point is %v, %v", x.last(0), x.last(1))
 	}
-	if x = (trace{slow: true}); x.every() != slowTick {
+	x = trace{slow: true}
+	if x.every() != slowTick {
 		t.Errorf("slow: one every %v", x.every())
 	}
 	if c := x.chart("s", "a"); c != nil {
@@ -47,11 +48,24 @@ func TestTrace(t *testing.T) {
 
 func TestWords(t *testing.T) {
 	for got, want := range map[string]string{
-		count(1234567): "1,234,567", count(-999): "-999", count(1, "reply"): "1 reply", count(2, "property"): "2 properties", count(1000, "message"): "1,000 messages",
-		rate(0.044): "0.04", rate(3.04): "3", rate(1234.4): "1,234", rate(0): "0",
-		list([]string{"a", "b", "c"}): "a, b and c", quoted("it's"): `'it'\''s'`, quoted("a.b/c"): "a.b/c",
-		local("queue?name=a/b"): "queue?name=a/b", local("https://else.example"): "./", local("//else.example/x"): "./", local(""): "./",
-		address("/", "queue", "name", "a&b", "x", ""): "queue?name=a%26b", address("blue", ""): "./?vhost=blue",
+		count(1234567):                "1,234,567",
+		count(-999):                   "-999",
+		count(1, "reply"):             "1 reply",
+		count(2, "property"):          "2 properties",
+		count(1000, "message"):        "1,000 messages",
+		rate(0.044):                   "0.04",
+		rate(3.04):                    "3",
+		rate(1234.4):                  "1,234",
+		rate(0):                       "0",
+		list([]string{"a", "b", "c"}): "a, b and c",
+		quoted("it's"):                `'it'\''s'`,
+		quoted("a.b/c"):               "a.b/c",
+		local("queue?name=a/b"):       "queue?name=a/b",
+		local("https://else.example"): "./",
+		local("//else.example/x"):     "./",
+		local(""):                     "./",
+		address("/", "queue", "name", "a&b", "x", ""): "queue?name=a%26b",
+		address("blue", ""):                           "./?vhost=blue",
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

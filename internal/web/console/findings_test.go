@@ -53,7 +53,8 @@ func (w *world) agree(codes ...string) {
 		for _, e := range f.Evidence {
 			texts = append(texts, e.Name+": ")
 		}
-		if w.holds("the row of "+f.Code, http.StatusOK, row, texts); strings.Contains(row, ">Muted<") != (f.MutedBy != nil) {
+		w.holds("the row of "+f.Code, http.StatusOK, row, texts)
+		if strings.Contains(row, ">Muted<") != (f.MutedBy != nil) {
 			w.t.Errorf("the API has %+v, and the overview %s", f, row)
 		}
 	}
@@ -133,7 +134,9 @@ func TestFindingsNeedRights(t *testing.T) {
 	w.refused(http.MethodPost, "put-health-rule", mute("app"), http.StatusForbidden, "app")
 	w.refused(http.MethodPost, "delete-health-rule", rule("queue", "app"), http.StatusForbidden, "app")
 
-	err := broker.AwaitContext(t.Context(), func(done func(error)) { w.s.Broker().Metadata.SetPermission(nil, "ann", "/", "^app$", "", "", done) })
+	err := broker.AwaitContext(t.Context(), func(done func(error)) {
+		w.s.Broker().Metadata.SetPermission(nil, "ann", "/", "^app$", "", "", done)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

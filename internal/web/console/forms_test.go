@@ -49,7 +49,14 @@ func TestRedrivenDeadLettersAreNotReported(t *testing.T) {
 func TestTakenNames(t *testing.T) {
 	w := start(t)
 	user := url.Values{"user": {"bob"}, "password": {"pw"}, "shown": {""}}
-	policy := url.Values{"name": {"p"}, "kind": {"policy"}, "pattern": {"x"}, "apply-to": {"queues"}, "definition": {`{"max-length":7}`}, "shown": {""}}
+	policy := url.Values{
+		"name":       {"p"},
+		"kind":       {"policy"},
+		"pattern":    {"x"},
+		"apply-to":   {"queues"},
+		"definition": {`{"max-length":7}`},
+		"shown":      {""},
+	}
 	for path, form := range map[string]url.Values{"put-user": user, "put-policy": policy} {
 		w.do(path, form)
 		w.refused(http.MethodPost, path, form, http.StatusConflict, "exists already")
@@ -57,7 +64,8 @@ func TestTakenNames(t *testing.T) {
 	policy.Set("shown", "policy:p")
 	w.do("put-policy", policy, "The policy p was set", "policy:p")
 	w.do("new-topic", url.Values{"name": {"orders"}})
-	w.refused(http.MethodPost, "new-queue", url.Values{"name": {"orders"}, "failed": {"yes"}}, http.StatusConflict, "A topic is already called")
+	w.refused(http.MethodPost, "new-queue", url.Values{"name": {"orders"}, "failed": {"yes"}},
+		http.StatusConflict, "A topic is already called")
 	w.see("queues", "No queues yet")
 }
 

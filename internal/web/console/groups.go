@@ -96,12 +96,14 @@ func groupView(q *request) (*view, error) {
 	p.Behind = g.behindChart()
 	p.Speed = g.trace.chart("/s", "", "", "written", "consumed")
 	h.mu.Unlock()
-	if p.Topics = g.topics(); len(p.Parts) > maxParts {
+	p.Topics = g.topics()
+	if len(p.Parts) > maxParts {
 		slices.SortStableFunc(p.Parts, func(a, b *partTrack) int { return cmp.Compare(b.Behind, a.Behind) })
 		p.Parts = p.Parts[:maxParts]
 	}
 	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == g.GroupID })
-	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // the rebalance predates the server's start or follows the last sample
+	// The rebalance predates the server's start or follows the last sample.
+	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) {
 		p.Changes = slices.Insert(p.Changes, 0, last)
 	}
 	if q.FormValue("to") != "" && !q.live {

@@ -50,7 +50,8 @@ func TestSeek(t *testing.T) {
 // TestQueuePages creates, changes, purges and deletes a queue.
 func TestQueuePages(t *testing.T) {
 	w := start(t)
-	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails was created", "0 messages ready, 0 consumers", "mails.failed")
+	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}},
+		"The queue mails was created", "0 messages ready, 0 consumers", "mails.failed")
 	q := w.s.Broker().Queue("/", "mails")
 	if s := q.Settings(); s.DeliveryLimit != 5 || !s.DeadLetter || s.DeadLetterKey != "mails.failed" {
 		t.Errorf("%+v", s)
@@ -83,7 +84,10 @@ func TestRedisGroup(t *testing.T) {
 	}
 	w.commit("billing", q.Topic(), 4)
 	b, create := w.s.Broker(), &redisstream.Create{In: redisstream.In{Partition: q.ID(), Group: "billing"}}
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(nil, q.Partition(), nil, create, done) }); err != nil {
+	_, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) {
+		b.RedisGroups.Propose(nil, q.Partition(), nil, create, done)
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	next := func(want string) {

@@ -28,7 +28,8 @@ func (q *request) findings() *judged {
 		return q.judged
 	}
 	j := &judged{byObject: map[health.Object][]*finding{}}
-	if q.judged = j; q.ops == nil {
+	q.judged = j
+	if q.ops == nil {
 		return j
 	}
 	if q.route.judged && !q.live {
@@ -37,7 +38,8 @@ func (q *request) findings() *judged {
 		defer time.AfterFunc(judgeTime, cancel).Stop()
 		_, _ = healthcollector.Run(ctx, q.c.node, healthcollector.Everything()) // it fails only for an unknown check
 	}
-	if j.latest = q.c.node.Monitor().Latest(); j.latest == nil {
+	j.latest = q.c.node.Monitor().Latest()
+	if j.latest == nil {
 		return j
 	}
 	visible := q.ops.VisibleFindings(j.latest)

@@ -43,7 +43,13 @@ func findingsView(q *request) (*view, error) {
 
 // ruleFields returns the form fields that identify a rule. The code is "" for an expectation.
 func ruleFields(o health.Object, code health.Code) map[string]string {
-	return map[string]string{"vhost": cmp.Or(o.Vhost, ops.DefaultVhost), "kind": string(o.Kind), "name": o.Name, "stream": o.Stream, "code": string(code)}
+	return map[string]string{
+		"vhost":  cmp.Or(o.Vhost, ops.DefaultVhost),
+		"kind":   string(o.Kind),
+		"name":   o.Name,
+		"stream": o.Stream,
+		"code":   string(code),
+	}
 }
 
 // ruleForm is ruleFields if the rule is valid and the user may change it, and otherwise nil.

@@ -77,10 +77,12 @@ func applyImport(q *request) (*view, error) {
 		return nil, err
 	}
 	// A large import takes longer than an action may, and must not stop half done.
-	if p.Report, err = definitions.Apply(context.WithoutCancel(q.Context()), q.ops, file, definitions.Options{Vhost: p.Into}); p.Report == nil {
+	p.Report, err = definitions.Apply(context.WithoutCancel(q.Context()), q.ops, file, definitions.Options{Vhost: p.Into})
+	if p.Report == nil {
 		return nil, err
 	}
-	if definitions.Log(q.c.node.Logger(), p.Report); err != nil {
+	definitions.Log(q.c.node.Logger(), p.Report)
+	if err != nil {
 		p.Report.Error = err.Error()
 	}
 	return p.view(), nil

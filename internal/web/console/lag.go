@@ -78,7 +78,8 @@ func (h *history) sampleGroups(ctx context.Context, silent ops.Silent) {
 	for i := range measured {
 		old := h.groups[measured[i].GroupID]
 		g := newGroupTrack(&measured[i], old)
-		if tracks[g.GroupID] = g; g.Unknown {
+		tracks[g.GroupID] = g
+		if g.Unknown {
 			continue
 		}
 		g.speeds(old)
@@ -115,7 +116,8 @@ func (q *request) currentGroups() (all []*groupTrack) {
 	defer cancel()
 	h := q.c.history
 	measured, silent, err := q.ops.MeasureGroups(ctx)
-	if q.silent = silent; err != nil {
+	q.silent = silent
+	if err != nil {
 		return h.groupsOf(q)
 	}
 	h.mu.Lock()

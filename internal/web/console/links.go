@@ -28,7 +28,14 @@ var (
 		[]string{"src-uri", "dest-uri"},
 		[]string{"src-queue", "src-exchange", "src-exchange-key", "dest-queue", "dest-exchange", "dest-exchange-key", "ack-mode"},
 	}
-	upstreams = &linkKind{federation.Upstream, "upstreams", "Upstreams", "upstream", []string{"uri"}, []string{"exchange", "queue", "ack-mode"}}
+	upstreams = &linkKind{
+		federation.Upstream,
+		"upstreams",
+		"Upstreams",
+		"upstream",
+		[]string{"uri"},
+		[]string{"exchange", "queue", "ack-mode"},
+	}
 )
 
 // linkRow is a shovel or an upstream.
@@ -94,7 +101,8 @@ func (k *linkKind) form(vhost, name string, fields amqplink.Fields) map[string]s
 		delete(more, field)
 	}
 	for _, field := range k.texts {
-		if form[field], _ = fields[field].(string); form[field] != "" { // an empty input means no field, so "" stays in more
+		form[field], _ = fields[field].(string)
+		if form[field] != "" { // an empty input means no field, so "" stays in more
 			delete(more, field)
 		}
 	}

@@ -83,8 +83,13 @@ func messages(q *request) (*view, error) {
 		return nil, err
 	}
 	p := &messagesPage{
-		logRow: *q.logRow(parts), From: q.FormValue("from"), At: q.FormValue("at"), Part: q.FormValue("partition"), Find: strings.TrimSpace(q.FormValue("find")),
-		Follow: q.FormValue("follow") != "", MayWrite: q.mayWrite(name) == nil,
+		logRow:       *q.logRow(parts),
+		From:         q.FormValue("from"),
+		At:           q.FormValue("at"),
+		Part:         q.FormValue("partition"),
+		Find:         strings.TrimSpace(q.FormValue("find")),
+		Follow:       q.FormValue("follow") != "",
+		MayWrite:     q.mayWrite(name) == nil,
 		MaySetSchema: q.all,
 	}
 	if p.Encodes, err = schemas.For(q.ops).OfTopic(name); err != nil {
@@ -211,7 +216,8 @@ func (p *messagesPage) describe(q *request, parts []*browse.Log) {
 		p.Groups = append(p.Groups, g.Name)
 	}
 	draw := func(t *trace, names ...string) {
-		if p.Written = t.chart("/s", names...); p.Written != nil {
+		p.Written = t.chart("/s", names...)
+		if p.Written != nil {
 			p.Written.bars(96)
 		}
 	}

@@ -44,14 +44,22 @@ func newMirror(q *request) (*view, error) {
 		From:      strings.Fields(strings.ReplaceAll(field("from"), ",", " ")),
 		Mechanism: field("mechanism"), User: field("user"), Password: q.PostFormValue("password"), DryRun: field("check") != "",
 		MirrorSettings: apitypes.MirrorSettings{
-			Topics: field("topics"), Groups: field("groups"), FillGroups: field("fill-groups") != "", ACLs: field("acl-users") != "", ACLUsers: field("acl-users"),
+			Topics:     field("topics"),
+			Groups:     field("groups"),
+			FillGroups: field("fill-groups") != "",
+			ACLs:       field("acl-users") != "",
+			ACLUsers:   field("acl-users"),
 		},
 	}
 	if field("tls")+field("ca") != "" {
 		m.TLS = &apitypes.MirrorTLS{CA: field("ca")}
 	}
 	if field("registry") != "" {
-		m.Registry = &apitypes.MirrorRegistry{URL: field("registry"), User: field("registry-user"), Password: q.PostFormValue("registry-password")}
+		m.Registry = &apitypes.MirrorRegistry{
+			URL:      field("registry"),
+			User:     field("registry-user"),
+			Password: q.PostFormValue("registry-password"),
+		}
 	}
 	name := field("name")
 	plan, err := mirrors.For(q.ops).CreateMirror(q.Context(), name, m)
@@ -60,7 +68,8 @@ func newMirror(q *request) (*view, error) {
 	}
 	what := count(int64(len(plan.Topics)), "topic") + " and the offsets of " + count(int64(plan.Groups), "group")
 	if m.DryRun {
-		return q.done("mirrors", nil, "Nothing was changed. The mirror %s would copy %s, and skip %s.", name, what, count(int64(len(plan.Skipped)), "topic"))
+		return q.done("mirrors", nil, "Nothing was changed. The mirror %s would copy %s, and skip %s.",
+			name, what, count(int64(len(plan.Skipped)), "topic"))
 	}
 	return q.done("mirror", []string{"name", name}, "The mirror %s was created. It copies %s.", name, what)
 }
@@ -81,18 +90,25 @@ func startMirrorJobs(q *request) (*view, error) {
 	done := count(int64(result.Count(outcome)), "job")
 	for _, j := range result.Jobs {
 		if j.Outcome == apitypes.JobFailed {
-			return nil, ops.Errorf(ops.Conflict, "%s %s, and %d failed, such as the %s '%s': %s", done, outcome, result.Count(apitypes.JobFailed), j.Kind, j.Name, j.Remark)
+			return nil, ops.Errorf(ops.Conflict, "%s %s, and %d failed, such as the %s '%s': %s",
+				done, outcome, result.Count(apitypes.JobFailed), j.Kind, j.Name, j.Remark)
 		}
 	}
 	return q.done("mirror", []string{"name", name}, "The mirror has %s %s.", outcome, done)
 }
 
 // mirrorAction returns the handler of an action on a mirror. The outcome has a %s for the number of topics.
-func mirrorAction(act func(*mirrors.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error), page, outcome string) func(*request) (*view, error) {
+func mirrorAction(
+	act func(*mirrors.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error),
+	page, outcome string,
+) func(*request) (*view, error) {
 	return func(q *request) (*view, error) {
 		name, set := q.FormValue("name"), func(field string) bool { return q.PostFormValue(field) != "" }
 		asked := &apitypes.MirrorAction{
-			Topics: strings.Fields(q.PostFormValue("topics")), AcceptGaps: set("accept-gaps"), Cancel: set("cancel"), DeleteTopics: set("delete-topics"),
+			Topics:         strings.Fields(q.PostFormValue("topics")),
+			AcceptGaps:     set("accept-gaps"),
+			Cancel:         set("cancel"),
+			DeleteTopics:   set("delete-topics"),
 			AcceptRollback: set("accept-rollback"),
 		}
 		change, err := act(mirrors.For(q.ops), q.Context(), name, asked)
@@ -104,10 +120,12 @@ func mirrorAction(act func(*mirrors.Operator, context.Context, string, *apitypes
 			return q.done(page, []string{"name", name}, "The promotion of %s was cancelled.", topics)
 		}
 		if len(change.Warnings) > 0 {
-			return q.done(page, []string{"name", name}, outcome+" It has %s, such as: %s.", topics, count(int64(len(change.Warnings)), "warning"), change.Warnings[0])
+			return q.done(page, []string{"name", name}, outcome+" It has %s, such as: %s.",
+				topics, count(int64(len(change.Warnings)), "warning"), change.Warnings[0])
 		}
 		if len(change.Unverified) > 0 {
-			return q.done(page, []string{"name", name}, outcome+" If the source was restored, %s may also differ below the switch.", topics, count(int64(len(change.Unverified)), "topic"))
+			return q.done(page, []string{"name", name}, outcome+" If the source was restored, %s may also differ below the switch.",
+				topics, count(int64(len(change.Unverified)), "topic"))
 		}
 		return q.done(page, []string{"name", name}, outcome, topics)
 	}

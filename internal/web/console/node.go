@@ -39,7 +39,10 @@ type nodeRow struct {
 }
 
 func nodeView(q *request) (*view, error) {
-	p := &nodePage{overviewPage: overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}, Started: q.c.node.Started()}
+	p := &nodePage{
+		overviewPage: overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))},
+		Started:      q.c.node.Started(),
+	}
 	q.describeNode(&p.overviewPage)
 	h := ops.ResourcesOf(q.c.node)
 	p.Free, p.FullBelow = display.Size(h.Free), display.Size(h.FullBelow)
@@ -49,7 +52,8 @@ func nodeView(q *request) (*view, error) {
 	p.Cluster, p.Name, p.Node = uuid.UUID(facts.ClusterID).String(), facts.ClusterName, uint64(facts.ID)
 	for _, n := range q.c.node.Members().Status().Nodes {
 		r := nodeRow{ID: uint64(n.ID), Here: n.ID == facts.ID, Rack: n.Rack, Address: n.Peers, Version: n.Version}
-		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); n.Gateway {
+		r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard"))
+		if n.Gateway {
 			r.Role = "is a gateway"
 		}
 		if n.State == membership.Diverged {

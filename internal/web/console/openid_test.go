@@ -66,7 +66,8 @@ func newProvider(t *testing.T) *provider {
 			g := p.grants[r.FormValue("code")]
 			delete(p.grants, r.FormValue("code"))
 			body = map[string]string{"access_token": "unused", "token_type": "Bearer", "id_token": g.token}
-			if _, secret, _ := r.BasicAuth(); secret != "client-secret" || oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) != g.challenge {
+			_, secret, _ := r.BasicAuth()
+			if secret != "client-secret" || oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) != g.challenge {
 				w.WriteHeader(http.StatusBadRequest)
 				body = map[string]string{"error": "invalid_grant"}
 			}
@@ -92,7 +93,8 @@ func (p *provider) authorize(w *world, key *ecdsa.PrivateKey, claims map[string]
 	}
 	defer response.Body.Close()
 	target, err := response.Location()
-	if err != nil || !strings.HasPrefix(target.String(), p.URL+"/authorize?") || target.Query().Get("redirect_uri") != "http://broker.example/oidc-callback" {
+	if err != nil || !strings.HasPrefix(target.String(), p.URL+"/authorize?") ||
+		target.Query().Get("redirect_uri") != "http://broker.example/oidc-callback" {
 		w.t.Fatalf("the browser is sent to %v, %v", target, err)
 	}
 	asked := target.Query()
@@ -121,7 +123,12 @@ func startWithProvider(t *testing.T) (*world, *provider) {
 		o.UserClaim, o.GroupUsers = "email", "cn=sre=admins, dev=viewers, all=guest"
 	})
 	w.host = "broker.example"
-	for name, tags := range map[string][]string{"admins": {"administrator"}, "viewers": {"monitoring"}, "ann@example.com": {"monitoring"}, "app": nil} {
+	for name, tags := range map[string][]string{
+		"admins":          {"administrator"},
+		"viewers":         {"monitoring"},
+		"ann@example.com": {"monitoring"},
+		"app":             nil,
+	} {
 		_, err := broker.AwaitValue(func(done func(bool, error)) {
 			w.s.Broker().Metadata.PutUser(nil, &metadata.UserSpec{Name: name, Tags: tags}, done)
 		})

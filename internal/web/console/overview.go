@@ -43,7 +43,8 @@ func overview(q *request) (*view, error) {
 	if q.sees { // the charts add up all objects of all vhosts
 		h.mu.Lock()
 		p.Written = h.all.chart("/s", "written", "consumed")
-		if p.Died = h.all.chart("/min", "", "", "dead-lettered"); p.Died != nil {
+		p.Died = h.all.chart("/min", "", "", "dead-lettered")
+		if p.Died != nil {
 			p.Died.bars(0)
 		}
 		h.mu.Unlock()

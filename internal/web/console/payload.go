@@ -129,7 +129,8 @@ func isText(b []byte) bool {
 
 // decode detects the value's format and prepares it for display.
 func (m *message) decode(value []byte) {
-	if m.Cut = len(value) > maxPayload; m.Cut {
+	m.Cut = len(value) > maxPayload
+	if m.Cut {
 		value = value[:maxPayload]
 	}
 	text := bytes.TrimSpace(value)

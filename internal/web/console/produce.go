@@ -32,7 +32,8 @@ func produce(q *request) (*view, error) {
 		return nil, err
 	}
 	for line := range strings.Lines(q.FormValue("headers")) {
-		if line = strings.TrimRight(line, "\r\n"); strings.TrimSpace(line) == "" {
+		line = strings.TrimRight(line, "\r\n")
+		if strings.TrimSpace(line) == "" {
 			continue
 		}
 		header, text, ok := strings.Cut(line, ":")

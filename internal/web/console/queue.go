@@ -84,7 +84,8 @@ func queueView(q *request) (*view, error) {
 	p.Dies = q.c.history.recentDeadLetters(q, queueName{x.Vhost(), name})
 	p.describe()
 	q.c.history.draw(x.ID(), func(t *trace) {
-		if p.Rates = t.chart("/s", "in", "acknowledged", "redelivered"); p.Rates != nil {
+		p.Rates = t.chart("/s", "in", "acknowledged", "redelivered")
+		if p.Rates != nil {
 			p.Waiting = t.chart("msg", "", "", "", "unacknowledged", "ready")
 		}
 	})
@@ -110,7 +111,8 @@ func (p *queuePage) look(q *request) error {
 	if p.Scheduled == 0 {
 		return nil
 	}
-	if p.Delayed, err = q.ops.Scheduled(q.Context(), p.Name, 0, 20); err == nil && len(p.Delayed) > 0 {
+	p.Delayed, err = q.ops.Scheduled(q.Context(), p.Name, 0, 20)
+	if err == nil && len(p.Delayed) > 0 {
 		p.NextDelayed = span(time.Until(time.UnixMilli(p.Delayed[0].At)))
 	}
 	return err
@@ -237,7 +239,8 @@ func alter(q *request) (*view, error) {
 		if s.Name != setting {
 			continue
 		}
-		if label = s.Label; s.Source == "policy" {
+		label = s.Label
+		if s.Source == "policy" {
 			effect = " A policy overrides it with " + s.Value + "."
 		}
 	}
@@ -255,7 +258,8 @@ func purge(q *request) (*view, error) {
 	case err != nil:
 		return nil, err
 	case purged.Retained:
-		return q.done("messages", []string{"name", name}, "Queue consumers skip %s. The records stay in the topic.", count(purged.Messages, "message"))
+		return q.done("messages", []string{"name", name}, "Queue consumers skip %s. The records stay in the topic.",
+			count(purged.Messages, "message"))
 	}
 	return q.done("queue", []string{"name", name}, "%s deleted.", capital(count(purged.Messages, "message")))
 }

@@ -104,7 +104,8 @@ func (q *request) oldest(r *queueRow) time.Duration {
 // queueRow returns a queue's row. Its state is its worst finding, or else its role.
 func (q *request) queueRow(x *browse.Log) *queueRow {
 	r := &queueRow{Name: x.Name(), queue: x, Href: q.link("queue", "name", x.Name())}
-	if r.Unknown = browse.Hidden(q.silent, x); r.Unknown {
+	r.Unknown = browse.Hidden(q.silent, x)
+	if r.Unknown {
 		r.Verdict = unknownStatus
 		return r
 	}

@@ -30,7 +30,8 @@ type quotaRow struct {
 func (r *quotaRow) Fields() map[string]string {
 	fields, had := map[string]string{"entity": encodeField(r.Entity), "title": r.Entity.String()}, []string{}
 	for _, l := range quotaLimits {
-		if fields[l.Name] = r.Limits[l.Name]; r.Limits[l.Name] != "" {
+		fields[l.Name] = r.Limits[l.Name]
+		if r.Limits[l.Name] != "" {
 			had = append(had, l.Name)
 		}
 	}

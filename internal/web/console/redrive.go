@@ -36,7 +36,13 @@ func (q *request) operationViews() (all []operationView) {
 }
 
 func newOperationView(op *apitypes.Operation) operationView {
-	v := operationView{ID: op.ID, Done: op.Done, Total: op.Total, Paused: op.State == apitypes.OperationPaused, Bad: op.Again > 0 || op.Error != ""}
+	v := operationView{
+		ID:     op.ID,
+		Done:   op.Done,
+		Total:  op.Total,
+		Paused: op.State == apitypes.OperationPaused,
+		Bad:    op.Again > 0 || op.Error != "",
+	}
 	v.Running = v.Paused || op.State == apitypes.OperationRunning
 	did := "deleted from " + op.Queue
 	if op.To != "" {
@@ -106,7 +112,8 @@ func redrive(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	if spec.To = q.queueField("to"); spec.To == "" {
+	spec.To = q.queueField("to")
+	if spec.To == "" {
 		return nil, wrong("a redrive needs a destination")
 	}
 	if text := q.FormValue("changes"); text != "" {
@@ -157,7 +164,11 @@ func (q *request) mayWrite(name string) error { return q.may(writeQueue.action, 
 
 // steer pauses, resumes or stops an operation.
 func steer(q *request) (*view, error) {
-	state, ok := map[string]string{"pause": apitypes.OperationPaused, "resume": apitypes.OperationRunning, "end": apitypes.OperationStopped}[q.FormValue("do")]
+	state, ok := map[string]string{
+		"pause":  apitypes.OperationPaused,
+		"resume": apitypes.OperationRunning,
+		"end":    apitypes.OperationStopped,
+	}[q.FormValue("do")]
 	if !ok {
 		return nil, wrong("an operation can be paused, resumed or stopped")
 	}

@@ -85,7 +85,8 @@ func (p *subjectPage) compare(q *request, rows []schemas.Version) error {
 	if err != nil {
 		return err
 	}
-	if p.Shown = rows[shown]; base != shown {
+	p.Shown = rows[shown]
+	if base != shown {
 		p.Base = rows[base].Number
 	}
 	before, baseErr := describeSchema(rows[base].Schema)

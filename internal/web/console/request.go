@@ -104,14 +104,16 @@ func (q *request) enter() error {
 		q.vhost = ops.DefaultVhost
 	}
 	if q.vhost == "" {
-		if q.vhost = ops.DefaultVhost; !q.users.MayEnter(q.who, q.vhost) {
+		q.vhost = ops.DefaultVhost
+		if !q.users.MayEnter(q.who, q.vhost) {
 			if others := q.users.VhostsOf(q.who); len(others) > 0 {
 				q.vhost = others[0]
 			}
 		}
 	}
 	var err error
-	if q.ops, err = ops.Enter(q.c.node, q.who, q.vhost); ops.KindOf(err) == ops.NotFound {
+	q.ops, err = ops.Enter(q.c.node, q.who, q.vhost)
+	if ops.KindOf(err) == ops.NotFound {
 		return missing("vhost", q.vhost)
 	} else if err != nil {
 		return err
@@ -215,7 +217,8 @@ func (q *request) with(pairs ...string) string {
 		values.Del(gone)
 	}
 	for i := 0; i+1 < len(pairs); i += 2 {
-		if values.Del(pairs[i]); pairs[i+1] != "" {
+		values.Del(pairs[i])
+		if pairs[i+1] != "" {
 			values.Set(pairs[i], pairs[i+1])
 		}
 	}

@@ -35,7 +35,8 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 		for _, pattern := range console.GuardedRoutes(loggedIn) {
 			method, path, _ := strings.Cut(strings.TrimSuffix(pattern, "{$}"), " /")
 			status, page := w.ask(method, path+"?name=jobs", url.Values{})
-			if loggedIn && status != http.StatusForbidden || !loggedIn && status != http.StatusUnauthorized && !strings.Contains(page, `action="login"`) {
+			if loggedIn && status != http.StatusForbidden ||
+				!loggedIn && status != http.StatusUnauthorized && !strings.Contains(page, `action="login"`) {
 				t.Errorf("%s, logged in %t: status %d", pattern, loggedIn, status)
 			}
 		}
@@ -123,7 +124,9 @@ func TestCreateButtonsNeedConfigure(t *testing.T) {
 			t.Errorf("/%s offers to create an object", path)
 		}
 	}
-	err := broker.AwaitContext(t.Context(), func(done func(error)) { w.s.Broker().Metadata.SetPermission(nil, "ann", "/", "^app", "", "", done) })
+	err := broker.AwaitContext(t.Context(), func(done func(error)) {
+		w.s.Broker().Metadata.SetPermission(nil, "ann", "/", "^app", "", "", done)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

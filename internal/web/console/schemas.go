@@ -35,7 +35,8 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 		m.Key, m.key, m.keyDecoded = shown(key, maxPreview), string(key), true
 	}
 	v := d.Value(rec)
-	if m.Schema = v.Registered; m.Schema != nil {
+	m.Schema = v.Registered
+	if m.Schema != nil {
 		own := slices.IndexFunc(m.Schema.Uses, func(use subject.VersionName) bool { return use.Name.Subject == d.name+"-value" })
 		m.SchemaVersion = m.Schema.Uses[max(own, 0)]
 	}
@@ -43,10 +44,12 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 		return m
 	}
 	if v.Err != nil {
-		m.Misfit = "The value does not match the " + strings.TrimSuffix(v.Format, " Schema") + " schema: " + shown([]byte(v.Err.Error()), maxPreview)
+		m.Misfit = "The value does not match the " + strings.TrimSuffix(v.Format, " Schema") +
+			" schema: " + shown([]byte(v.Err.Error()), maxPreview)
 		return m
 	}
-	if m.Preview = preview(v.JSON); m.As != "" { // the whole value is shown
+	m.Preview = preview(v.JSON)
+	if m.As != "" { // the whole value is shown
 		m.decode(v.JSON)
 		m.As, m.hex = v.Format, hex.EncodeToString(rec.Value)
 	}

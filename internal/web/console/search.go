@@ -22,7 +22,11 @@ type searchPage struct {
 
 func searchView(q *request) (*view, error) {
 	p := &searchPage{
-		Find: strings.TrimSpace(q.FormValue("find")), By: q.FormValue("by"), In: q.queueField("in"), Since: q.FormValue("since"), Cold: q.FormValue("cold") != "",
+		Find:  strings.TrimSpace(q.FormValue("find")),
+		By:    q.FormValue("by"),
+		In:    q.queueField("in"),
+		Since: q.FormValue("since"),
+		Cold:  q.FormValue("cold") != "",
 	}
 	v := &view{page: "search", Title: "Find a message", Scripts: []string{"search.js"}, Data: p}
 	if p.Find == "" {

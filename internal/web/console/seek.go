@@ -61,7 +61,13 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 // seekForm returns a plan in which only the form fields are set. If the form asks to skip a
 // record and names no partition, the partition in which the group hangs is selected.
 func (q *request) seekForm(g *groupTrack) (*seekPlan, error) {
-	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
+	p := &seekPlan{
+		To:    q.FormValue("to"),
+		Topic: q.FormValue("topic"),
+		Part:  q.FormValue("part"),
+		Time:  q.FormValue("time"),
+		Shift: q.FormValue("shift"),
+	}
 	if p.To == "skip" && p.Part == "" {
 		stuck := q.stuckPart(g)
 		if stuck == nil {
@@ -101,7 +107,9 @@ func (p *seekPlan) request(q *request) (seek apitypes.Seek, err error) {
 // parseTime parses a UTC time. Without a date it means today.
 func parseTime(text string) (time.Time, error) {
 	text = strings.TrimSuffix(strings.TrimSpace(text), " UTC")
-	for _, form := range []string{"2006-01-02T15:04", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02 15:04:05", time.RFC3339, time.RFC3339Nano, "2006-01-02"} {
+	for _, form := range []string{
+		"2006-01-02T15:04", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02 15:04:05", time.RFC3339, time.RFC3339Nano, "2006-01-02",
+	} {
 		if t, err := time.Parse(form, text); err == nil {
 			return t.UTC(), nil
 		}

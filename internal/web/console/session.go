@@ -42,7 +42,8 @@ func (s *sessions) user(q *request) (name string, ok bool) {
 	if x == nil {
 		return "", false
 	}
-	if u := q.users.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime || x.person != "" && time.Now().After(x.ends) {
+	u := q.users.User(x.user)
+	if u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime || x.person != "" && time.Now().After(x.ends) {
 		delete(s.open, got.Value)
 		return "", false
 	}

@@ -91,5 +91,8 @@ func alterSubscription(q *request) (*view, error) {
 }
 
 func unsubscribe(q *request) (*view, error) {
-	return q.doneWithSNSTopic(routing.For(q.ops).Unsubscribe(q.Context(), q.FormValue("name"), q.FormValue("subscription")), "The subscription was deleted.")
+	return q.doneWithSNSTopic(
+		routing.For(q.ops).Unsubscribe(q.Context(), q.FormValue("name"), q.FormValue("subscription")),
+		"The subscription was deleted.",
+	)
 }

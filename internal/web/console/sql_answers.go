@@ -44,7 +44,8 @@ func (q *request) describeAnswer(r *sqlResult, answer sql.Answer) {
 		for _, t := range a.Tasks {
 			r.add(q.link("connector", "name", a.Name), count(t.ID), t.State.State, t.WorkerID, t.Trace)
 		}
-		r.Status = fmt.Sprintf("A %s of the class %s, in the state %s. Topics: %s.", a.Type, a.Class, a.Connector.State, cmp.Or(strings.Join(a.Topics, ", "), "none"))
+		r.Status = fmt.Sprintf("A %s of the class %s, in the state %s. Topics: %s.",
+			a.Type, a.Class, a.Connector.State, cmp.Or(strings.Join(a.Topics, ", "), "none"))
 	case *sql.Assertion:
 		r.Status = "The assertion holds."
 	case *sql.Query:

@@ -97,7 +97,9 @@ func (q *request) newSQLQuery(query *sql.Query) *sqlQuery {
 			x.Dropped += p.Count
 		}
 	}
-	x.Partitions = slices.SortedStableFunc(slices.Values(s.Partitions), func(a, b sql.PartitionStatus) int { return cmp.Compare(b.Lag, a.Lag) })
+	x.Partitions = slices.SortedStableFunc(slices.Values(s.Partitions), func(a, b sql.PartitionStatus) int {
+		return cmp.Compare(b.Lag, a.Lag)
+	})
 	x.Partitions = x.Partitions[:min(len(x.Partitions), pageRows)]
 	return x
 }
@@ -186,6 +188,11 @@ func sqlRelationView(q *request) (*view, error) {
 	if x, found := q.logs().Lookup(r.Topic); found && r.Log.Kind != "" {
 		r.Log.Kind = x.Type // SQL takes a Kinesis stream for a topic
 	}
-	p := &sqlRelationPage{r, q.newSQLQueries(r.Writers), q.newSQLQueries(r.Readers), "SELECT *\nFROM " + syntax.FormatName(r.Name) + "\nEMIT CHANGES;"}
+	p := &sqlRelationPage{
+		r,
+		q.newSQLQueries(r.Writers),
+		q.newSQLQueries(r.Readers),
+		"SELECT *\nFROM " + syntax.FormatName(r.Name) + "\nEMIT CHANGES;",
+	}
 	return &view{page: "sql-relation", Title: r.Name, Data: p}, nil
 }

@@ -110,7 +110,8 @@ func (run *sqlRun) statement(ctx context.Context, statement sql.Statement) error
 		return run.print(ctx, statement, r)
 	}
 	result, err := run.session.Execute(ctx, statement)
-	if run.audit(statement, err); err != nil {
+	run.audit(statement, err)
+	if err != nil {
 		return err
 	}
 	if command, ok := result.Answer.(*sql.Command); ok {
@@ -130,7 +131,8 @@ func (run *sqlRun) statement(ctx context.Context, statement sql.Statement) error
 // tell their outcome, since its status is always 200. The error's message is left out: it may quote a secret.
 func (run *sqlRun) audit(statement sql.Statement, err error) {
 	entry, status := audit.RequestOf(run.q.Context()).Entry, http.StatusOK
-	if entry.Target = statement.ConnectorCommand(); err != nil {
+	entry.Target = statement.ConnectorCommand()
+	if err != nil {
 		status = ops.KindOf(err).HTTPStatus()
 		entry.Error = fmt.Sprint(status, " ", http.StatusText(status))
 	}
@@ -191,7 +193,9 @@ func (run *sqlRun) print(ctx context.Context, statement sql.Statement, r *sqlRes
 	defer printer.Close()
 	r.head("Written", "Partition/offset", "Key", "Value")
 	return showRows(run, r, printer, func(p sql.Printed) sqlRow {
-		return sqlRow{Cells: textCells(moment(p.Timestamp), fmt.Sprint(p.Partition, "/", p.Offset), shortened([]byte(p.Key)), shortened([]byte(p.Value)))}
+		return sqlRow{
+			Cells: textCells(moment(p.Timestamp), fmt.Sprint(p.Partition, "/", p.Offset), shortened([]byte(p.Key)), shortened([]byte(p.Value))),
+		}
 	}, func() string { return "" })
 }
 
@@ -212,10 +216,12 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 	run.begin(r)
 	total, cut := 0, false
 	status := func(ending string) {
-		if r.Status = count(total, "row"); r.Live && total > maxSQLRows {
+		r.Status = count(total, "row")
+		if r.Live && total > maxSQLRows {
 			r.Status += ", of which the newest " + count(maxSQLRows) + " are shown"
 		}
-		if r.Status += ending + problems(); run.send != nil {
+		r.Status += ending + problems()
+		if run.send != nil {
 			run.send("status", r)
 		}
 	}
@@ -224,7 +230,8 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 			return errLoginEnded
 		}
 		batch := source.Batch()
-		if cut = !r.Live && total+len(batch) > maxSQLRows; cut {
+		cut = !r.Live && total+len(batch) > maxSQLRows
+		if cut {
 			batch = batch[:maxSQLRows-total]
 		}
 		total += len(batch)

@@ -28,7 +28,8 @@ func TestSQLEditor(t *testing.T) {
 	w.sql("SELECT name, CAST(NULL AS INT) FROM orders", "<span>&lt;b&gt;</span>", `<span class="null">`, "1 row.")
 	w.sql("SELECT EXPLODE(GENERATE_SERIES(1, 501)) FROM orders", "<span>500</span>", "500 rows. There are more")
 	w.sql("SELECT 1 / (id - 1) FROM orders", "An expression failed, and was NULL as a whole: 1 row.")
-	w.sql("PRINT orders FROM BEGINNING LIMIT 1; DESCRIBE orders; DESCRIBE FUNCTION abs; SHOW TOPICS", "0/0", "A stream over orders", "ABS(", "messages?name=orders")
+	w.sql("PRINT orders FROM BEGINNING LIMIT 1; DESCRIBE orders; DESCRIBE FUNCTION abs; SHOW TOPICS",
+		"0/0", "A stream over orders", "ABS(", "messages?name=orders")
 	w.sql("SELECT * FROM orders EMIT CHANGES", "needs JavaScript")
 	w.sql("SHOW TYPES;\r\nSELECT '😀', nick FROM orders; DROP STREAM orders", "Line 2, column 13:", `data-start="25" data-end="29">nick</mark>`)
 
@@ -55,7 +56,8 @@ func TestSQLQueries(t *testing.T) {
 	w.do("produce", url.Values{"name": {"orders"}, "value": {"not JSON"}})
 	w.sql("FLUSH")
 	id := regexp.MustCompile(`CSAS_COPY_\d+`).FindString(w.see("sql-queries", `data-l="in">2<`, `data-l="out">1<`, `data-l="dropped">1<`))
-	w.see("sql-query?name="+id, "could not be decoded", "Last errors", "<h2>Plan</h2>", "Source partitions", `data-l="position">2<`, `data-l="end">2<`)
+	w.see("sql-query?name="+id, "could not be decoded", "Last errors",
+		"<h2>Plan</h2>", "Source partitions", `data-l="position">2<`, `data-l="end">2<`)
 	w.see("sql-relation?name=ORDERS", "Read by", id)
 	w.see("sql-relation?name=COPY", "Written by", id)
 	control := func(verb string) url.Values { return url.Values{"name": {id}, "do": {verb}} }
@@ -128,7 +130,8 @@ func TestPushQueryEndsWithTheLogin(t *testing.T) {
 		if first, _ := events.ReadString('\n'); first != "event: result\n" {
 			t.Fatalf("the first line is %q", first)
 		}
-		if w.do("logout", url.Values{}); write {
+		w.do("logout", url.Values{})
+		if write {
 			w.sql("INSERT INTO orders VALUES (1, 'later')")
 		}
 		rest, _ := io.ReadAll(events)

@@ -133,7 +133,8 @@ func streamView(q *request) (*view, error) {
 
 // streamChange reads the settings of a Kinesis stream from a form.
 func (q *request) streamChange() (c apitypes.StreamChange, err error) {
-	if c.Shards, err = q.number("shards", 0, 1, math.MaxInt64); err == nil {
+	c.Shards, err = q.number("shards", 0, 1, math.MaxInt64)
+	if err == nil {
 		c.RetentionHours, err = q.number("hours", 0, 1, math.MaxInt64)
 	}
 	return c, err
@@ -186,12 +187,14 @@ func trimStream(q *request) (*view, error) {
 
 func registerConsumer(q *request) (*view, error) {
 	consumer := strings.TrimSpace(q.FormValue("consumer"))
-	return q.doneWithStream(topics.For(q.ops).RegisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was registered.", consumer)
+	return q.doneWithStream(topics.For(q.ops).RegisterStreamConsumer(q.Context(), q.FormValue("name"), consumer),
+		"%s was registered.", consumer)
 }
 
 func deregisterConsumer(q *request) (*view, error) {
 	consumer := q.FormValue("consumer")
-	return q.doneWithStream(topics.For(q.ops).DeregisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was deregistered.", consumer)
+	return q.doneWithStream(topics.For(q.ops).DeregisterStreamConsumer(q.Context(), q.FormValue("name"), consumer),
+		"%s was deregistered.", consumer)
 }
 
 func deleteStream(q *request) (*view, error) {

@@ -42,7 +42,8 @@ func follow(q *request) {
 	var drawn time.Time
 	for {
 		if time.Since(drawn) >= tick {
-			if drawn = time.Now(); !stillReads() || !q.sendPage(e) {
+			drawn = time.Now()
+			if !stillReads() || !q.sendPage(e) {
 				return
 			}
 		}

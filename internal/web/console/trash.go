@@ -66,7 +66,11 @@ func restoreTrashed(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	how := apitypes.Restore{As: strings.TrimSpace(q.FormValue("as")), Replace: q.FormValue("replace") != "", Resume: q.FormValue("resume") != ""}
+	how := apitypes.Restore{
+		As:      strings.TrimSpace(q.FormValue("as")),
+		Replace: q.FormValue("replace") != "",
+		Resume:  q.FormValue("resume") != "",
+	}
 	r, err := trash.For(q.ops).Restore(q.Context(), t, how)
 	if err != nil {
 		return nil, err

@@ -58,7 +58,8 @@ func putUser(q *request) (*view, error) {
 		n.Tags = []string{}
 	}
 	for tag := range strings.SplitSeq(q.PostFormValue("tags"), ",") {
-		if tag = strings.TrimSpace(tag); tag != "" {
+		tag = strings.TrimSpace(tag)
+		if tag != "" {
 			n.Tags = append(n.Tags, tag)
 		}
 	}
@@ -97,7 +98,12 @@ func deleteUser(q *request) (*view, error) {
 // permit sets a user's permission in a vhost. Three empty patterns remove it.
 func permit(q *request) (*view, error) {
 	name, vhost := q.PostFormValue("user"), q.PostFormValue("in")
-	p := apitypes.Permission{Tenant: vhost, Configure: q.PostFormValue("configure"), Write: q.PostFormValue("write"), Read: q.PostFormValue("read")}
+	p := apitypes.Permission{
+		Tenant:    vhost,
+		Configure: q.PostFormValue("configure"),
+		Write:     q.PostFormValue("write"),
+		Read:      q.PostFormValue("read"),
+	}
 	var err error
 	if p.Configure+p.Write+p.Read == "" {
 		err = accesscontrol.For(q.ops).ClearPermission(q.Context(), name, vhost)

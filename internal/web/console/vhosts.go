@@ -14,7 +14,13 @@ func (r *vhostRow) Href() string { return address(r.Name, "queues") }
 
 // Fields returns the form fields with which the vhost is changed or deleted.
 func (r *vhostRow) Fields() map[string]string {
-	return map[string]string{"title": "Vhost " + r.Name, "name": r.Name, "description": r.Description, "tags": r.Tags, "queue-type": r.QueueType}
+	return map[string]string{
+		"title":       "Vhost " + r.Name,
+		"name":        r.Name,
+		"description": r.Description,
+		"tags":        r.Tags,
+		"queue-type":  r.QueueType,
+	}
 }
 
 func vhosts(q *request) (*view, error) {
@@ -34,7 +40,10 @@ func vhosts(q *request) (*view, error) {
 
 func putVhost(q *request) (*view, error) {
 	t := apitypes.Tenant{
-		Name: q.PostFormValue("name"), Description: q.PostFormValue("description"), Tags: q.PostFormValue("tags"), QueueType: q.PostFormValue("queue-type"),
+		Name:        q.PostFormValue("name"),
+		Description: q.PostFormValue("description"),
+		Tags:        q.PostFormValue("tags"),
+		QueueType:   q.PostFormValue("queue-type"),
 	}
 	created, err := accesscontrol.For(q.ops).PutVhost(q.Context(), t)
 	if err != nil {

@@ -22,12 +22,18 @@ func TestWriteEncodesKeysAndAttachedSchemas(t *testing.T) {
 	w := start(t)
 	w.topic("orders", 1)
 	w.do("register-schema", url.Values{"name": {"orders-key"}, "schema": {`"long"`}})
-	w.do("schema", url.Values{"name": {"orders"}, "type": {"protobuf"}, "message": {"B"}, "schema": {`syntax = "proto3"; message A {} message B { string s = 1; }`}})
+	w.do("schema", url.Values{
+		"name":    {"orders"},
+		"type":    {"protobuf"},
+		"message": {"B"},
+		"schema":  {`syntax = "proto3"; message A {} message B { string s = 1; }`},
+	})
 	w.do("produce", url.Values{"name": {"orders"}, "key": {"1"}, "value": {`{"s":"x"}`}})
 	w.do("produce", url.Values{"name": {"orders"}, "key": {"2"}, "as": {"null"}})
 	w.do("produce", url.Values{"name": {"orders"}, "key": {"3"}, "value": {"{}"}})
 	w.do("produce", url.Values{"name": {"orders"}, "key": {"raw"}, "value": {"raw"}, "as": {"text"}})
-	w.refused(http.MethodPost, "produce", url.Values{"name": {"orders"}, "value": {"raw"}}, http.StatusBadRequest, "does not match the Protobuf schema")
+	w.refused(http.MethodPost, "produce", url.Values{"name": {"orders"}, "value": {"raw"}},
+		http.StatusBadRequest, "does not match the Protobuf schema")
 	lines := w.text("download?name=orders")
 	for _, want := range []string{
 		`\u0001\u0002","value":"\n\u0001x"`, `\u0001\u0004","value":null`, `\u0001\u0006","value":""`, `"key":"raw","value":"raw"`,

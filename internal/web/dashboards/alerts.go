@@ -164,7 +164,8 @@ func (s subject) withLabel(selector string) string {
 	if s.kind == health.Exchange { // the label of the default exchange is empty
 		name = "(?:" + strings.ReplaceAll(access.DefaultExchange, ".", "[.]") + "|(.*))"
 	}
-	return fmt.Sprintf(`label_replace(%s, object=~"%s/.*"}, %q, "$1", "object", "%[2]s/%[4]s")`, strings.TrimSuffix(selector, "}"), s.kind, s.label, name)
+	return fmt.Sprintf(`label_replace(%s, object=~"%s/.*"}, %q, "$1", "object", "%[2]s/%[4]s")`,
+		strings.TrimSuffix(selector, "}"), s.kind, s.label, name)
 }
 
 // withObject adds the label object to series that have the subject's label.

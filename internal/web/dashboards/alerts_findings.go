@@ -70,7 +70,8 @@ func unlessReported(code health.Code) (clauses string) {
 				ofNode = append(ofNode, r.name)
 			}
 			for _, s := range r.subjects {
-				if names[s] = append(names[s], r.name); len(names[s]) == 1 {
+				names[s] = append(names[s], r.name)
+				if len(names[s]) == 1 {
 					subjects = append(subjects, s)
 				}
 			}
@@ -112,7 +113,14 @@ func camelCase(code health.Code) (name string) {
 // compactRules returns PolylogDown, and four rules of which each finding matches exactly one.
 func compactRules() []rule {
 	of := func(name string, severity health.Severity, delay, expr string) rule {
-		return rule{name: name, severity: severity, delay: delay, expr: expr, summary: "{{ $labels.code }}: " + objectText, description: askHealth}
+		return rule{
+			name:        name,
+			severity:    severity,
+			delay:       delay,
+			expr:        expr,
+			summary:     "{{ $labels.code }}: " + objectText,
+			description: askHealth,
+		}
 	}
 	return []rule{
 		serverRules[slices.IndexFunc(serverRules, func(r rule) bool { return r.name == "PolylogDown" })],

@@ -117,13 +117,17 @@ var connectorRules = []rule{
 		codes:       codes{health.ConnectorFailed}, subjects: ofConnector,
 	},
 	{
-		name: "PolylogConnectorRetrying", severity: health.Warning, delay: "10m",
+		name:     "PolylogConnectorRetrying",
+		severity: health.Warning,
+		delay:    "10m",
 		// Not polylog_connector_retries_total, which leaves out the requests that a sink repeats by itself.
 		expr: `max by (job, vhost, connector) (polylog_connector_healthy) == 0 ` +
 			`and max by (job, vhost, connector) (polylog_connector_state{state=~"running|unassigned"}) > 0`,
 		summary:     "The connector {{ $labels.connector }} has retried an error, or had another problem, for ten minutes.",
 		description: "Run 'polylog connector status', which lists its problems.",
-		codes:       codes{health.ConnectorFailed, health.ConnectorAtRisk, health.MessagesLost, health.ReaderBehind}, subjects: ofConnector, confirmed: true,
+		codes:       codes{health.ConnectorFailed, health.ConnectorAtRisk, health.MessagesLost, health.ReaderBehind},
+		subjects:    ofConnector,
+		confirmed:   true,
 	},
 	{
 		name: "PolylogConnectorBehind", severity: health.Warning, delay: "15m",

@@ -36,7 +36,9 @@ func TestReleasedAlertsStay(t *testing.T) {
 				t.Errorf("%s is printed twice, or has other labels than severity: %v", r.Alert, r.Labels)
 			}
 			names[r.Alert] = true
-			printed[strings.Join([]string{g.Name, r.Alert, r.For, "severity=" + r.Labels["severity"], restricted.ReplaceAllString(r.Expr, "$1")}, " | ")] = true
+			printed[strings.Join([]string{
+				g.Name, r.Alert, r.For, "severity=" + r.Labels["severity"], restricted.ReplaceAllString(r.Expr, "$1"),
+			}, " | ")] = true
 		}
 	}
 	released, err := os.ReadFile("testdata/released_alerts.txt")

@@ -49,7 +49,8 @@ func TestConnectors(t *testing.T) {
 		c.user = user
 		answers += c.expect("POST /ksql", statement(text), status, want...)
 	}
-	ask("", orders+"INSERT INTO orders VALUES (1, 'tea'); CREATE SINK CONNECTOR hook"+with, 200, `"@type":"connector_info"`, `"header.Authorization":"[hidden]"`)
+	ask("", orders+"INSERT INTO orders VALUES (1, 'tea'); CREATE SINK CONNECTOR hook"+with,
+		200, `"@type":"connector_info"`, `"header.Authorization":"[hidden]"`)
 	select {
 	case request := <-received:
 		contains(t, request, "hunter22 ", "tea")
@@ -67,17 +68,24 @@ func TestConnectors(t *testing.T) {
 	answers += c.expect("POST /query", statement("EXPLAIN CREATE SINK CONNECTOR other"+with), 400)
 	ask("watcher", "SHOW SINK CONNECTORS", 200, `"connectors":[{"name":"HOOK","type":"sink","className":"`)
 	ask("watcher", "SHOW SOURCE CONNECTORS; SHOW CONNECTOR PLUGINS", 200, `"connectors":[]`, `HttpSink`)
-	ask("watcher", "DESCRIBE CONNECTOR hook", 200, `"connector_description"`, `"topics":["orders"]`, `"sources":[{"type":"STREAM","name":"ORDERS"`, `"tasks":[{"id":0,`)
+	ask("watcher", "DESCRIBE CONNECTOR hook", 200, `"connector_description"`, `"topics":["orders"]`,
+		`"sources":[{"type":"STREAM","name":"ORDERS"`, `"tasks":[{"id":0,`)
 	for _, text := range []string{"DROP CONNECTOR hook", "DROP CONNECTOR IF EXISTS other", "CREATE SINK CONNECTOR IF NOT EXISTS hook" + with} {
 		ask("watcher", text, 403)
 	}
 	for _, text := range []string{"SHOW CONNECTORS", "SHOW CONNECTOR PLUGINS", "DESCRIBE CONNECTOR hook", "DROP CONNECTOR hook"} {
 		ask("app", text, 403)
 	}
-	ask("", "DROP CONNECTOR hook; DROP CONNECTOR IF EXISTS hook; SHOW CONNECTORS", 200, `"connectorName":"HOOK"`, "does not exist", `"connectors":[]`)
+	ask("", "DROP CONNECTOR hook; DROP CONNECTOR IF EXISTS hook; SHOW CONNECTORS",
+		200, `"connectorName":"HOOK"`, "does not exist", `"connectors":[]`)
 	ask("", "DESCRIBE CONNECTOR hook", 400, `"kind":"not found"`)
 	logged, _ := os.ReadFile(log.Name())
-	for _, entry := range []string{"change.*connector/`HOOK`/create", "change.*connector/`OTHER`/create.*400", "denied.*watcher.*connector/`HOOK`/drop", "change.*connector/`HOOK`/drop"} {
+	for _, entry := range []string{
+		"change.*connector/`HOOK`/create",
+		"change.*connector/`OTHER`/create.*400",
+		"denied.*watcher.*connector/`HOOK`/drop",
+		"change.*connector/`HOOK`/drop",
+	} {
 		if !regexp.MustCompile(entry).Match(logged) {
 			t.Errorf("the audit log lacks %s:\n%s", entry, logged)
 		}

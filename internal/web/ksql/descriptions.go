@@ -54,7 +54,9 @@ func describeSource(r *sql.Relation) ksqltypes.SourceDescription {
 
 // listCounts formats each name with its count, in the order of the names.
 func listCounts[N int | int64](format string, counts map[string]N) string {
-	return strings.Join(each(slices.Sorted(maps.Keys(counts)), func(name string) string { return fmt.Sprintf(format, name, counts[name]) }), ", ")
+	return strings.Join(each(slices.Sorted(maps.Keys(counts)), func(name string) string {
+		return fmt.Sprintf(format, name, counts[name])
+	}), ", ")
 }
 
 func fieldOf(c plan.Column) ksqltypes.Field {
@@ -119,7 +121,13 @@ func describeQuery(q *sql.Query) ksqltypes.QueryDescription {
 }
 
 func detailsOf(q *sql.Query) ksqltypes.Details {
-	d := ksqltypes.Details{Owner: q.Owner, Created: q.Created, Failure: q.Failure, Warning: q.Warning, History: q.Plan != nil && q.Plan.Mode == plan.History}
+	d := ksqltypes.Details{
+		Owner:   q.Owner,
+		Created: q.Created,
+		Failure: q.Failure,
+		Warning: q.Warning,
+		History: q.Plan != nil && q.Plan.Mode == plan.History,
+	}
 	if s := q.Status; s != nil {
 		d.Status = &ksqltypes.Status{
 			Counters: countersOf(&s.Counters), Lag: s.Lag, InFlight: s.InFlight, Topics: offsetsOf(s), Errors: s.Errors,

@@ -78,7 +78,8 @@ func setRelations(e *ksqltypes.Entity, list *sql.RelationList) {
 }
 
 func setTopics(e *ksqltypes.Entity, list *sql.TopicList) {
-	if e.Type = ksqltypes.TypeTopics; list.Extended {
+	e.Type = ksqltypes.TypeTopics
+	if list.Extended {
 		e.Type = ksqltypes.TypeTopicsExtended
 	}
 	e.Topics = each(list.Topics, func(t sql.Topic) ksqltypes.Topic {

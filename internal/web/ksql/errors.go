@@ -44,7 +44,14 @@ func errorOf(err error) *ksqltypes.Error {
 	if !ok {
 		return failure(http.StatusInternalServerError, "%v", err)
 	}
-	body := &ksqltypes.Error{Type: ksqltypes.GenericError, Code: codeOf(e), Message: e.Error(), Line: e.Line, Column: e.Column, Kind: e.Kind.String()}
+	body := &ksqltypes.Error{
+		Type:    ksqltypes.GenericError,
+		Code:    codeOf(e),
+		Message: e.Error(),
+		Line:    e.Line,
+		Column:  e.Column,
+		Kind:    e.Kind.String(),
+	}
 	if e.Statement != "" {
 		return aboutStatement(body, e.Statement)
 	}

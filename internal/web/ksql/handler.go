@@ -82,14 +82,16 @@ func (h *Handler) match(c *call) (*Route, error) {
 	}
 	c.audit.Who.Tenant = c.tenant
 	path, _ = url.PathUnescape(path)
-	if path = "/" + strings.Trim(path, "/"); path == "/" {
+	path = "/" + strings.Trim(path, "/")
+	if path == "/" {
 		path = "/info"
 	}
 	status := http.StatusNotFound
 	for i := range h.routes {
 		route := &h.routes[i]
 		var ok bool
-		if c.parameter, ok = route.match(path); !ok {
+		c.parameter, ok = route.match(path)
+		if !ok {
 			continue
 		}
 		if route.Method == c.Method || route.Method == http.MethodGet && c.Method == http.MethodHead {
@@ -99,7 +101,8 @@ func (h *Handler) match(c *call) (*Route, error) {
 		c.w.Header().Set("Allow", route.Method)
 	}
 	if h.prefix == "" && status == http.StatusNotFound && strings.HasPrefix(path, "/v1/") {
-		return nil, failure(status, "this port serves only ksqlDB's API, which has no %s %s: use the server's HTTP port%s", c.Method, c.URL.Path, h.httpPort())
+		return nil, failure(status, "this port serves only ksqlDB's API, which has no %s %s: use the server's HTTP port%s",
+			c.Method, c.URL.Path, h.httpPort())
 	}
 	return nil, failure(status, "the SQL API has no %s %s", c.Method, c.URL.Path)
 }
@@ -123,7 +126,8 @@ func (c *call) admit() (err error) {
 		return failure(http.StatusUnauthorized, "%v", err)
 	}
 	if c.who.Name == "" && !c.node.Trusts(c.who) {
-		return failure(http.StatusUnauthorized, "the request needs a name and password, or a token: %s", cmp.Or(c.who.NotLocal, "it comes from another machine"))
+		return failure(http.StatusUnauthorized, "the request needs a name and password, or a token: %s",
+			cmp.Or(c.who.NotLocal, "it comes from another machine"))
 	}
 	return nil
 }

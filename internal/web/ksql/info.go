@@ -26,7 +26,11 @@ func (c *call) clusterID() string {
 
 func serverInfo(c *call) (map[string]map[string]string, error) {
 	return map[string]map[string]string{"KsqlServerInfo": {
-		"version": apiVersion, "kafkaClusterId": c.clusterID(), "ksqlServiceId": serviceID, "serverStatus": "RUNNING", "polylogVersion": c.node.Version(),
+		"version":        apiVersion,
+		"kafkaClusterId": c.clusterID(),
+		"ksqlServiceId":  serviceID,
+		"serverStatus":   "RUNNING",
+		"polylogVersion": c.node.Version(),
 	}}, nil
 }
 

@@ -65,7 +65,8 @@ func insertAll(s *stream, inserter *sql.Inserter, in *lineReader, rows [][]byte,
 	for err == nil {
 		if len(rows) > 0 {
 			var n int
-			if err = cmp.Or(s.c.admitWrite(), s.checkLogin()); err == nil {
+			err = cmp.Or(s.c.admitWrite(), s.checkLogin())
+			if err == nil {
 				n, err = inserter.Insert(s.ctx, rows)
 			}
 			if n > 0 && !s.send(out.committed(n)) {
@@ -157,7 +158,8 @@ func (r *lineReader) next() (lines [][]byte, err error) {
 			return nil, err
 		}
 		for line := range bytes.Lines(r.buf[:r.used]) {
-			if line = bytes.TrimSpace(line); len(line) > 0 {
+			line = bytes.TrimSpace(line)
+			if len(line) > 0 {
 				lines = append(lines, line)
 			}
 		}
@@ -187,7 +189,8 @@ func (r *lineReader) fill() error {
 		}
 		n, err := listen.ReadRequest(r.client, r.body, r.buf[old:cap(r.buf)])
 		r.buf = r.buf[:old+n]
-		if r.eof = errors.Is(err, io.EOF); r.eof {
+		r.eof = errors.Is(err, io.EOF)
+		if r.eof {
 			r.used = len(r.buf)
 			return nil
 		}

@@ -57,15 +57,18 @@ func TestDefinitions(t *testing.T) {
 		return whole, string(parts["sql_statements"])
 	}
 	whole, want := export(source)
-	contains(t, want, `"types":{"GONE":"INTEGER"}`, `"value_columns":{`, `"paused":true`, `"owner":"ann"`, `"auto.offset.reset":"earliest"`, "N DECIMAL(5, 2)", "WRAP_SINGLE_VALUE=false", "CREATE STREAM ENDED (")
+	contains(t, want, `"types":{"GONE":"INTEGER"}`, `"value_columns":{`, `"paused":true`, `"owner":"ann"`,
+		`"auto.offset.reset":"earliest"`, "N DECIMAL(5, 2)", "WRAP_SINGLE_VALUE=false", "CREATE STREAM ENDED (")
 	for range 2 {
 		target.onHTTPPort("").expect("POST /v1/management/definitions", whole, 204)
 		if _, got := export(target); got != want {
 			t.Errorf("after the import:\n%s\nwant\n%s", got, want)
 		}
 	}
-	target.onHTTPPort("").expect("POST /v1/management/definitions", `{"sql_statements":[{"statement":"DROP TABLE a"}]}`, 400, "must be a CREATE")
-	if err := target.node.ImportDefinitions(strings.NewReader(`{"sql_statements":[{"statement":"CREATE STREAM b AS SELECT * FROM y"}]}`)); err != nil {
+	target.onHTTPPort("").expect("POST /v1/management/definitions", `{"sql_statements":[{"statement":"DROP TABLE a"}]}`,
+		400, "must be a CREATE")
+	err := target.node.ImportDefinitions(strings.NewReader(`{"sql_statements":[{"statement":"CREATE STREAM b AS SELECT * FROM y"}]}`))
+	if err != nil {
 		t.Error(err)
 	}
 	target.run("SHOW QUERIES", "CSAS_B_", "CTAS_A_")

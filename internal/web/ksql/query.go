@@ -56,8 +56,10 @@ func (c *call) run(session *sql.Session, text, field string, framing framing) er
 	if strings.TrimSpace(text) == "" {
 		return failure(http.StatusBadRequest, "the request has no statement: put it in the field %q", field)
 	}
-	if c.accepts(protobufType) && !slices.ContainsFunc([]string{ksqltypes.MediaType, ksqltypes.Delimited, jsonType, "application/*", "*/*"}, c.accepts) {
-		return failure(http.StatusNotAcceptable, "rows are not sent as Protobuf: accept %s, %s or %s", ksqltypes.Delimited, ksqltypes.MediaType, jsonType)
+	if c.accepts(protobufType) &&
+		!slices.ContainsFunc([]string{ksqltypes.MediaType, ksqltypes.Delimited, jsonType, "application/*", "*/*"}, c.accepts) {
+		return failure(http.StatusNotAcceptable, "rows are not sent as Protobuf: accept %s, %s or %s",
+			ksqltypes.Delimited, ksqltypes.MediaType, jsonType)
 	}
 	statement, err := session.Parse(text)
 	if err != nil {
@@ -95,8 +97,10 @@ func sendBatch[T any](s *stream, output sql.Output, batch []T, sendAbove int, ap
 	buffer := rowBuffers.Get().(*[]byte)
 	out := (*buffer)[:0]
 	for i := range batch {
-		if out = appendRow(out, &batch[i]); len(out) > sendAbove || i == len(batch)-1 && len(out) > 0 {
-			if output.Hold(len(out)); !s.send(out) {
+		out = appendRow(out, &batch[i])
+		if len(out) > sendAbove || i == len(batch)-1 && len(out) > 0 {
+			output.Hold(len(out))
+			if !s.send(out) {
 				return false
 			}
 			out = out[:0]
@@ -128,7 +132,8 @@ func sendRows(s *stream, session *sql.Session, statement sql.Statement, framing 
 		rows.WatchProblems()
 	}
 	for err == nil && rows.Next() {
-		if err = s.checkLogin(); err == nil && !sendBatch(s, rows.Output(), rows.Batch(), sendAbove, appendRow) {
+		err = s.checkLogin()
+		if err == nil && !sendBatch(s, rows.Output(), rows.Batch(), sendAbove, appendRow) {
 			return nil
 		}
 		if err == nil && rows.NewProblems() && rows.End() == sql.NotEnded && !s.send(framing.appendReport(nil, reportOf(rows))) {
@@ -174,7 +179,8 @@ func sendRecords(s *stream, session *sql.Session, statement sql.Statement) error
 		return append(append(dst, record.String()...), '\n')
 	}
 	for err == nil && printer.Next() {
-		if err = s.checkLogin(); err == nil && !sendBatch(s, printer.Output(), printer.Batch(), writeStep, appendRecord) {
+		err = s.checkLogin()
+		if err == nil && !sendBatch(s, printer.Output(), printer.Batch(), writeStep, appendRecord) {
 			return nil
 		}
 	}

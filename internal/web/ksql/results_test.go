@@ -53,7 +53,8 @@ func TestPrintedKeys(t *testing.T) {
 			INSERT INTO s%[1]d (ROWTIME, k, v) VALUES (%[4]d, %s, 1); FLUSH`, i, k.typ, k.window, at, k.value))
 		request := statement(fmt.Sprintf("PRINT T%d FROM BEGINNING LIMIT 1", i))
 		c.expect("POST /query", request, 200, "Key format: "+k.declared+"\n", "key: "+k.want+",")
-		if c.run(fmt.Sprint("DROP TABLE t", i)); k.guessed != "" {
+		c.run(fmt.Sprint("DROP TABLE t", i))
+		if k.guessed != "" {
 			c.expect("POST /query", request, 200, "Key format: "+k.guessed+"\n", "key: "+k.want+",")
 		}
 	}
@@ -83,13 +84,16 @@ func TestProblemsAreReported(t *testing.T) {
 		c.run("CREATE STREAM numbers (id INT KEY, item INT) WITH (KAFKA_TOPIC='orders', FORMAT='JSON')")
 		const query = "SELECT item, 1 / id FROM numbers"
 		r := c.open("POST /query-stream", strings.NewReader(statement(query)))
-		if r.line(`"queryId"`); r.rest() != "[null,null]\n" {
+		r.line(`"queryId"`)
+		if r.rest() != "[null,null]\n" {
 			t.Error("a client that has asked for no report receives more than rows")
 		}
-		contains(t, strings.Join(r.Trailer.Values(ksqltypes.WarningTrailer), "\n"), "rows were dropped: undecodable 1", "an expression failed for 1 row (a failure makes the whole expression NULL", "the latest problem: ")
+		contains(t, strings.Join(r.Trailer.Values(ksqltypes.WarningTrailer), "\n"), "rows were dropped: undecodable 1",
+			"an expression failed for 1 row (a failure makes the whole expression NULL", "the latest problem: ")
 		for _, accept := range []string{"application/json", ksqltypes.MediaType} {
 			text := c.open("POST /query-stream", strings.NewReader(`{"reportProblems":true,"sql":"`+query+`"}`), "Accept", accept).rest()
-			if contains(t, text, `"dropped":{"undecodable":1}`, `"lastProblem"`); !json.Valid([]byte(text)) {
+			contains(t, text, `"dropped":{"undecodable":1}`, `"lastProblem"`)
+			if !json.Valid([]byte(text)) {
 				t.Errorf("invalid JSON: %s", text)
 			}
 		}

@@ -45,7 +45,8 @@ func (f framing) appendHeader(dst []byte, rows *sql.Rows) []byte {
 	}
 	columns := make([]string, len(rows.Columns))
 	for i, name := range header.ColumnNames {
-		if columns[i] = types.QuoteName(name) + " " + header.ColumnTypes[i]; rows.Snapshot && rows.IsKey(i) {
+		columns[i] = types.QuoteName(name) + " " + header.ColumnTypes[i]
+		if rows.Snapshot && rows.IsKey(i) {
 			columns[i] += " KEY"
 		}
 	}
@@ -102,7 +103,8 @@ func (f framing) appendEnd(dst []byte, rows *sql.Rows, failure *ksqltypes.Error)
 	switch {
 	case f == asElements:
 		last := reportOf(rows)
-		if last.ErrorMessage = failure; failure == nil {
+		last.ErrorMessage = failure
+		if failure == nil {
 			last.FinalMessage = finalMessage(rows.End())
 		}
 		return append(appendJSON(dst, last), "]\n"...)

@@ -56,7 +56,10 @@ func executeScript(c *call) error {
 func (c *call) execute(session *sql.Session, statement sql.Statement) (*sql.Result, error) {
 	switch statement.Tree.(type) {
 	case *syntax.Query, *syntax.Print:
-		return nil, &ksqltypes.Error{Code: ksqltypes.CodeQueryEndpoint, Message: "SELECT and PRINT stream their rows: send the statement to /query or /query-stream"}
+		return nil, &ksqltypes.Error{
+			Code:    ksqltypes.CodeQueryEndpoint,
+			Message: "SELECT and PRINT stream their rows: send the statement to /query or /query-stream",
+		}
 	}
 	_, inserts := statement.Tree.(*syntax.InsertValues)
 	changes := changesDefinitions(statement.Tree)
@@ -89,7 +92,8 @@ func (c *call) execute(session *sql.Session, statement sql.Statement) (*sql.Resu
 // changesDefinitions reports whether a statement changes a stream, a table, a type, a query or a connector.
 func changesDefinitions(statement syntax.Statement) bool {
 	switch statement.(type) {
-	case *syntax.Create, *syntax.InsertSelect, *syntax.Alter, *syntax.AlterQuery, *syntax.Drop, *syntax.CreateType, *syntax.DropType, *syntax.Control,
+	case *syntax.Create, *syntax.InsertSelect, *syntax.Alter, *syntax.AlterQuery,
+		*syntax.Drop, *syntax.CreateType, *syntax.DropType, *syntax.Control,
 		*syntax.Refresh, *syntax.CreateConnector, *syntax.DropConnector:
 		return true
 	}

@@ -101,7 +101,8 @@ func TestRefusals(t *testing.T) {
 	c.expect("GET /nothing", "", 404, `"error_code":40400`)
 	c.expect("POST /vhost/nothing/ksql", statement("SHOW STREAMS"), 404)
 	for _, port := range []client{c, c.onHTTPPort("/v1/sql")} {
-		contains(t, port.open("POST /ksql", strings.NewReader(statement("DROP STREAM orders")), "Sec-Fetch-Site", "cross-site").rest(), `"error_code":40300`)
+		contains(t, port.open("POST /ksql", strings.NewReader(statement("DROP STREAM orders")), "Sec-Fetch-Site", "cross-site").rest(),
+			`"error_code":40300`)
 		port.user = "nobody"
 		port.expect("POST /ksql", statement("DROP STREAM orders"), 401, `"error_code":40100`)
 	}

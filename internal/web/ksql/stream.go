@@ -22,12 +22,14 @@ func (c *call) write(p []byte, flush bool) (err error) {
 		_ = control.SetWriteDeadline(time.Now().Add(c.times.write)) // fails only on a closed connection
 		n := min(len(p), writeStep)
 		_, err = c.w.Write(p[:n])
-		if p = p[n:]; c.sent != nil {
+		p = p[n:]
+		if c.sent != nil {
 			c.sent(n)
 		}
 	}
 	if err == nil && flush {
-		if err = control.Flush(); err == nil {
+		err = control.Flush()
+		if err == nil {
 			_ = control.SetWriteDeadline(time.Time{}) // HTTP/2 would reset even an idle stream at the deadline
 		}
 	}

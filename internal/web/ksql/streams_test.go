@@ -41,7 +41,8 @@ func TestFramings(t *testing.T) {
 		} {
 			r := c.open("POST "+step[0], strings.NewReader(statement("SELECT * FROM orders")), "Accept", step[1])
 			got := strings.ReplaceAll(r.rest(), r.Header.Get(ksqltypes.QueryIDHeader), "Q")
-			if got = regexp.MustCompile(`\n+`).ReplaceAllString(got, "\n"); got != step[2] {
+			got = regexp.MustCompile(`\n+`).ReplaceAllString(got, "\n")
+			if got != step[2] {
 				t.Errorf("%s, accepting %q:\n%s\nwant\n%s", step[0], step[1], got, step[2])
 			}
 		}
@@ -163,7 +164,8 @@ func TestNoRowFollowsARevocation(t *testing.T) {
 	c.run(orders)
 	c.addUser("ann", "secret")
 	var token struct{ ID, Secret string }
-	if err := json.Unmarshal([]byte(c.onHTTPPort("").open("POST /v1/tokens", strings.NewReader(`{"user":"ann"}`)).rest()), &token); err != nil {
+	err := json.Unmarshal([]byte(c.onHTTPPort("").open("POST /v1/tokens", strings.NewReader(`{"user":"ann"}`)).rest()), &token)
+	if err != nil {
 		t.Fatal(err)
 	}
 	unwatched, login := c.withTimes(time.Minute, time.Hour), []string{"Authorization", "Bearer " + token.Secret}

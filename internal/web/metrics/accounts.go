@@ -52,14 +52,17 @@ func (s *scrape) ledAccounts() (logs, queues, shares []account) {
 func writeAccounts(s *scrape) {
 	logs, queues, shares := s.ledAccounts()
 	newTable(s, queues, account.labels).
-		ints(counter, "polylog_queue_acknowledged_total", "Messages that were acknowledged; durable, as are all counters of removals.", account.acknowledged)
+		ints(counter, "polylog_queue_acknowledged_total",
+			"Messages that were acknowledged; durable, as are all counters of removals.", account.acknowledged)
 	writeRemoved(s, queues, "polylog_queue_removed_total", "Messages that left a queue unacknowledged, by `reason` and `outcome`.")
-	writeUndeliverable(s, queues, "polylog_queue_last_undeliverable_timestamp_seconds", "When a `queue` last dropped a dead letter that had no target.")
+	writeUndeliverable(s, queues, "polylog_queue_last_undeliverable_timestamp_seconds",
+		"When a `queue` last dropped a dead letter that had no target.")
 	writeRemoved(s, logs, "polylog_partition_removed_total", "Offsets that were removed from a `topic` or stream, by `reason`.")
 	newTable(s, shares, account.labels).
 		ints(counter, "polylog_group_acknowledged_total", "Records that a share `group` has accepted.", account.acknowledged)
 	writeRemoved(s, shares, "polylog_group_removed_total", "Records that a share `group` has passed without accepting them, by `reason` and `outcome`.")
-	writeUndeliverable(s, shares, "polylog_group_last_undeliverable_timestamp_seconds", "When a share `group` last dropped a dead letter that had no target.")
+	writeUndeliverable(s, shares, "polylog_group_last_undeliverable_timestamp_seconds",
+		"When a share `group` last dropped a dead letter that had no target.")
 }
 
 func writeRemoved(s *scrape, accounts []account, name, help string) {

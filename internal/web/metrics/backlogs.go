@@ -26,12 +26,17 @@ func writeTopicQueues(s *scrape) {
 	t := newTable(s, all, func(q *queue) labels {
 		return label("partition", number(q.Partition().Number()), "topic", q.Name(), "vhost", q.Tenant())
 	})
-	t.ints(gauge, "polylog_topic_queue_ready_messages", "Messages of a `topic` and `partition` that wait for the clients that consume it as a queue.", func(q *queue) int64 { return q.Ready })
-	t.ints(gauge, "polylog_topic_queue_unacked_messages", "Messages that those clients have not acknowledged.", func(q *queue) int64 { return q.Unacked })
+	t.ints(gauge, "polylog_topic_queue_ready_messages",
+		"Messages of a `topic` and `partition` that wait for the clients that consume it as a queue.", func(q *queue) int64 {
+			return q.Ready
+		})
+	t.ints(gauge, "polylog_topic_queue_unacked_messages",
+		"Messages that those clients have not acknowledged.", func(q *queue) int64 { return q.Unacked })
 	t.ints(gauge, "polylog_topic_queue_consumers", "Those clients, unless they poll.", func(q *queue) int64 { return q.Consumers })
-	t.floats(gauge, "polylog_topic_queue_oldest_message_age_seconds", "Age of the oldest message that is ready for them or held by a connected one.", func(q *queue) float64 {
-		return s.meter.OldestMessage(s.request.Context(), q.Queue).Seconds()
-	})
+	t.floats(gauge, "polylog_topic_queue_oldest_message_age_seconds",
+		"Age of the oldest message that is ready for them or held by a connected one.", func(q *queue) float64 {
+			return s.meter.OldestMessage(s.request.Context(), q.Queue).Seconds()
+		})
 }
 
 // writeIteratorAges writes the Kinesis streams that were read at this node, whichever node leads them.

@@ -15,6 +15,8 @@ func writeChannels(s *scrape) {
 	}
 	s.by(gauge, "polylog_pubsub_channels", "Redis channels and patterns that this node's clients subscribe to.", "kind", names)
 	s.one(gauge, "polylog_pubsub_subscribers", "Redis clients of this node that have a subscription.", float64(stats.Subscribers))
-	s.one(counter, "polylog_pubsub_published_total", "Messages that this node's clients have published to Redis channels.", float64(stats.Published))
-	s.by(counter, "polylog_pubsub_dropped_subscribers_total", "Redis subscribers that were disconnected because they fell behind, lost a permission, or may have missed messages of another node.", "reason", dropped)
+	s.one(counter, "polylog_pubsub_published_total",
+		"Messages that this node's clients have published to Redis channels.", float64(stats.Published))
+	s.by(counter, "polylog_pubsub_dropped_subscribers_total",
+		"Redis subscribers that were disconnected because they fell behind, lost a permission, or may have missed messages of another node.", "reason", dropped)
 }

@@ -44,13 +44,21 @@ func writeEachConnector(s *scrape) {
 	labeled("polylog_connector_state", "1 for a connector's state: running, paused, stopped, failed, unassigned or deleted.", "state", states)
 	labeled("polylog_connector_fact", "A number that a connector reports, such as retained_wal_bytes.", "fact", facts)
 	labelsOf := func(r connectorRow) labels { return label("connector", r.Name, "vhost", r.tenant) }
-	newTable(s, all, labelsOf).ints(gauge, "polylog_connector_healthy", "1 if a connector runs and has no problem.", func(r connectorRow) int64 { return int64(truth(r.Healthy)) })
+	newTable(s, all, labelsOf).ints(gauge, "polylog_connector_healthy",
+		"1 if a connector runs and has no problem.", func(r connectorRow) int64 { return int64(truth(r.Healthy)) })
 
 	// The lag is unknown if a task's shard has not answered. The counters would then seem to have been reset.
 	t := newTable(s, slices.DeleteFunc(all, func(r connectorRow) bool { return r.Lag == nil }), labelsOf)
-	t.ints(gauge, "polylog_connector_lag_records", "Records that a connector has yet to deliver.", func(r connectorRow) int64 { return *r.Lag })
-	t.ints(counter, "polylog_connector_records_total", "Records that a source or a sink has written.", func(r connectorRow) int64 { return r.Records })
-	t.ints(counter, "polylog_connector_rejected_total", "Records that a connector has skipped or dead-lettered.", func(r connectorRow) int64 { return r.Rejected })
-	t.ints(counter, "polylog_connector_retries_total", "Times that a connector's task started again after a temporary error.", func(r connectorRow) int64 { return r.Retries })
-	t.ints(counter, "polylog_connector_lost_records_total", "Offsets that were deleted before a sink read them.", func(r connectorRow) int64 { return r.Lost })
+	t.ints(gauge, "polylog_connector_lag_records", "Records that a connector has yet to deliver.", func(r connectorRow) int64 {
+		return *r.Lag
+	})
+	t.ints(counter, "polylog_connector_records_total", "Records that a source or a sink has written.", func(r connectorRow) int64 {
+		return r.Records
+	})
+	t.ints(counter, "polylog_connector_rejected_total",
+		"Records that a connector has skipped or dead-lettered.", func(r connectorRow) int64 { return r.Rejected })
+	t.ints(counter, "polylog_connector_retries_total",
+		"Times that a connector's task started again after a temporary error.", func(r connectorRow) int64 { return r.Retries })
+	t.ints(counter, "polylog_connector_lost_records_total",
+		"Offsets that were deleted before a sink read them.", func(r connectorRow) int64 { return r.Lost })
 }

@@ -185,7 +185,9 @@ func writeDefinitions(s *scrape, groups []string) {
 	}
 	t := newTable(s, exchanges, func(x exchange) labels { return label("exchange", x.Name, "type", x.Type, "vhost", x.vhost) })
 	if slices.Contains(groups, "exchange_bindings") {
-		t.ints(gauge, "rabbitmq_cluster_exchange_bindings", "Bindings that an exchange is the source of.", func(x exchange) int64 { return int64(s.broker.Metadata.CountBindings(x.Exchange)) })
+		t.ints(gauge, "rabbitmq_cluster_exchange_bindings", "Bindings that an exchange is the source of.", func(x exchange) int64 {
+			return int64(s.broker.Metadata.CountBindings(x.Exchange))
+		})
 	}
 	if slices.Contains(groups, "exchange_names") {
 		t.ints(gauge, "rabbitmq_cluster_exchange_name", "1 for each exchange.", func(exchange) int64 { return 1 })

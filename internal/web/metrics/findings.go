@@ -10,7 +10,8 @@ import (
 func (s *scrape) latestFindings() []health.Finding {
 	latest := s.node.Monitor().Latest()
 	if s.node.State() != ops.Serving {
-		latest, _ = healthcollector.Run(s.request.Context(), s.node, &healthcollector.Request{Request: health.Request{Checks: []string{"ready"}}}) // the check exists
+		// The check exists.
+		latest, _ = healthcollector.Run(s.request.Context(), s.node, &healthcollector.Request{Request: health.Request{Checks: []string{"ready"}}})
 	}
 	if latest == nil {
 		return nil
@@ -40,12 +41,14 @@ func (w *writer) findingsBy(name, help string, all []health.Finding, wanted func
 			continue
 		}
 		seen[key{f.Code, f.Object}] = true
-		if objects[f.Code]++; objects[f.Code] <= maxObjectsPerCode {
+		objects[f.Code]++
+		if objects[f.Code] <= maxObjectsPerCode {
 			w.sample(name, findingLabels(f, f.Object), 1)
 			continue
 		}
 		l := findingLabels(f, health.Object{Kind: "others"})
-		if counts[l]++; counts[l] == 1 {
+		counts[l]++
+		if counts[l] == 1 {
 			rest = append(rest, l)
 		}
 	}

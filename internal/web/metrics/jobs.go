@@ -34,5 +34,7 @@ func writeEachJob(s *scrape) {
 		return label("kind", u.Job.Kind, "name", u.Job.Name, "vhost", route.TenantName(u.Job.Tenant))
 	})
 	t.ints(gauge, "polylog_job_memory_bytes", "Memory of a persistent query, a connector or a mirror at this node.", job.Usage.Total)
-	t.ints(gauge, "polylog_job_suspended", "1 while this node has suspended the job to save memory.", func(u job.Usage) int64 { return int64(len(u.SuspendedAt)) })
+	t.ints(gauge, "polylog_job_suspended", "1 while this node has suspended the job to save memory.", func(u job.Usage) int64 {
+		return int64(len(u.SuspendedAt))
+	})
 }

@@ -25,12 +25,15 @@ func writeKafkaExporter(s *scrape) {
 		}
 		return -1
 	})
-	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred", "1 while the partition has a leader; every leader is reported as preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
+	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred",
+		"1 while the partition has a leader; every leader is reported as preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
 	parts.ints(gauge, "kafka_topic_partition_replicas", "Voting replicas.", func(p partition) int64 { return shards[p.Shard()].all })
-	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Voting replicas that are reachable and in sync.", func(p partition) int64 { return shards[p.Shard()].inSync })
-	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition", "1 while a replica lags or cannot be reached.", func(p partition) float64 {
-		return truth(shards[p.Shard()].inSync < shards[p.Shard()].all)
-	})
+	parts.ints(gauge, "kafka_topic_partition_in_sync_replica",
+		"Voting replicas that are reachable and in sync.", func(p partition) int64 { return shards[p.Shard()].inSync })
+	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition",
+		"1 while a replica lags or cannot be reached.", func(p partition) float64 {
+			return truth(shards[p.Shard()].inSync < shards[p.Shard()].all)
+		})
 
 	groups, _ := s.groups(func(g *ops.Group) bool { return g.Kind == ops.Kafka })
 	newTable(s, groups, func(g *ops.Group) labels { return label("consumergroup", g.Name) }).

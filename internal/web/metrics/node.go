@@ -19,7 +19,8 @@ func writeServer(s *scrape) {
 	s.one(gauge, "polylog_build_info", "Polylog and Go versions; always 1.", 1, "go", runtime.Version(), "version", s.node.Version())
 	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
 	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving))
-	s.one(counter, "polylog_panics_total", "Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
+	s.one(counter, "polylog_panics_total",
+		"Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
 	s.findings(s.latestFindings())
 }
 
@@ -103,7 +104,8 @@ func writeClients(s *scrape) {
 			expiry[l.Protocol] = float64(l.Expires.Unix())
 		}
 	}
-	s.by(gauge, "polylog_certificate_expiry_timestamp_seconds", "When the certificate of each `protocol` with TLS expires.", "protocol", expiry)
+	s.by(gauge, "polylog_certificate_expiry_timestamp_seconds",
+		"When the certificate of each `protocol` with TLS expires.", "protocol", expiry)
 	writeKafkaLatency(s, "polylog_kafka_request_duration_seconds", "request", "fetch")
 	var same, other, unknown int64
 	for _, p := range s.node.Protocols() {
@@ -143,10 +145,12 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
 	items, itemLimit := s.broker.Items.ItemMemory()
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values, DynamoDB items and MQTT state.", float64(items))
-	s.one(gauge, "polylog_memory_items_limit_bytes", "Memory limit of Redis values, DynamoDB items and MQTT state; 0: no limit.", float64(itemLimit))
+	s.one(gauge, "polylog_memory_items_limit_bytes",
+		"Memory limit of Redis values, DynamoDB items and MQTT state; 0: no limit.", float64(itemLimit))
 	begun, finished := s.broker.Intents.Counts()
 	s.one(counter, "polylog_redis_intents_total", "Redis transactions of this node that took several commits.", float64(begun))
-	s.one(counter, "polylog_redis_intents_recovered_total", "Interrupted Redis transactions whose remaining writes this node has done.", float64(finished))
+	s.one(counter, "polylog_redis_intents_recovered_total",
+		"Interrupted Redis transactions whose remaining writes this node has done.", float64(finished))
 	sets, members, largest := s.broker.Items.LocalSets()
 	s.one(gauge, "polylog_redis_sorted_sets", "Sorted sets in this node's replicas.", float64(sets))
 	s.one(gauge, "polylog_redis_sorted_set_members", "Members of the sorted sets in this node's replicas.", float64(members))
@@ -173,14 +177,21 @@ func writeStore(s *scrape) {
 	s.one(counter, "polylog_rewrites_total", "Rewrites of level 0 files finished.", float64(n.Rewrites.Load()))
 	s.one(counter, "polylog_compactions_total", "Compactions of a partition finished.", float64(n.Compactions.Load()))
 	s.one(counter, "polylog_compacted_bytes_total", "Record bytes that compaction has removed.", float64(n.Compacted.Load()))
-	s.one(gauge, "polylog_compaction_last_timestamp_seconds", "When the last compaction was finished; 0: none since the start.", float64(n.LastCompaction.Load())/1000)
-	s.one(gauge, "polylog_compaction_max_dirty_ratio", "The largest share of uncompacted bytes among compacted partitions.", float64(n.DirtyPermille.Load())/1000)
+	s.one(gauge, "polylog_compaction_last_timestamp_seconds",
+		"When the last compaction was finished; 0: none since the start.", float64(n.LastCompaction.Load())/1000)
+	s.one(gauge, "polylog_compaction_max_dirty_ratio",
+		"The largest share of uncompacted bytes among compacted partitions.", float64(n.DirtyPermille.Load())/1000)
 	s.one(counter, "polylog_files_freed_total", "Files freed for reuse.", float64(n.FilesFreed.Load()))
 	s.one(counter, "polylog_damage_found_total", "Files in which damage was found.", float64(n.DamageFound.Load()))
-	s.one(counter, "polylog_repair_fetched_bytes_total", "Record bytes fetched from other nodes to repair damage.", float64(n.RepairFetched.Load()))
+	s.one(counter, "polylog_repair_fetched_bytes_total",
+		"Record bytes fetched from other nodes to repair damage.", float64(n.RepairFetched.Load()))
 	s.one(counter, "polylog_scrubbed_bytes_total", "Bytes that the scrubber has verified.", float64(n.Scrubbed.Load()))
-	s.one(gauge, "polylog_scrub_last_timestamp_seconds", "When the scrubber last completed a pass; 0: not since the start.", float64(n.LastScrub.Load())/1000)
-	s.by(gauge, "polylog_files", "Files of the store.", "kind", map[string]float64{"wal": float64(u.WALFiles), "segment": float64(u.SegmentFiles)})
+	s.one(gauge, "polylog_scrub_last_timestamp_seconds",
+		"When the scrubber last completed a pass; 0: not since the start.", float64(n.LastScrub.Load())/1000)
+	s.by(gauge, "polylog_files", "Files of the store.", "kind", map[string]float64{
+		"wal":     float64(u.WALFiles),
+		"segment": float64(u.SegmentFiles),
+	})
 	s.by(gauge, "polylog_file_bytes", "Size of the store's files.", "kind",
 		map[string]float64{"wal": float64(u.WALBytes), "segment": float64(u.SegmentBytes), "index": float64(u.IndexBytes)})
 	s.one(gauge, "polylog_wanted_bytes", "Record bytes that are still retained.", float64(u.Wanted))
@@ -213,14 +224,17 @@ func writeCluster(s *scrape) {
 	}
 	s.by(gauge, "polylog_cluster_nodes", "Members of the cluster as this node sees them: alive or unreachable.", "state",
 		map[string]float64{"alive": alive, "unreachable": unreachable})
-	s.one(gauge, "polylog_cluster_diverged_nodes", "Members whose data differs from that of others. One that has stopped also counts as unreachable.", float64(status.Diverging()))
-	s.one(gauge, "polylog_cluster_split_nodes", "Running nodes of another cluster with the same id, after a wrong 'cluster recover'.", float64(len(status.Outsiders)))
+	s.one(gauge, "polylog_cluster_diverged_nodes",
+		"Members whose data differs from that of others. One that has stopped also counts as unreachable.", float64(status.Diverging()))
+	s.one(gauge, "polylog_cluster_split_nodes",
+		"Running nodes of another cluster with the same id, after a wrong 'cluster recover'.", float64(len(status.Outsiders)))
 	s.by(gauge, "polylog_cluster_shards", "Shards, including the metadata, of which this node is leader or follower.", "role",
 		map[string]float64{"leader": leads, "follower": follows})
 	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards for which this node knows no leader.", leaderless)
 	writeMoves(s, &status)
 	s.one(gauge, "polylog_cluster_behind_entries", "Largest follower lag, in log entries, among the shards that this node leads.", behind)
-	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
+	s.one(counter, "polylog_cluster_elections_won_total",
+		"How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)
 	writeDisks(s, &status)
 	writeLoads(s, &status)
@@ -235,8 +249,10 @@ func writeLoads(s *scrape, status *membership.Status) {
 			written[id], read[id], commands[id] = float64(shard.Load.Written), float64(shard.Load.Read), shard.Load.Commands
 		}
 	}
-	s.by(gauge, "polylog_shard_written_bytes_per_second", "Log bytes of each shard that this cluster node leads, as a five-minute average.", "shard", written)
-	s.by(gauge, "polylog_shard_read_bytes_per_second", "Record bytes read from the leader of each of these shards, as a five-minute average.", "shard", read)
+	s.by(gauge, "polylog_shard_written_bytes_per_second",
+		"Log bytes of each shard that this cluster node leads, as a five-minute average.", "shard", written)
+	s.by(gauge, "polylog_shard_read_bytes_per_second",
+		"Record bytes read from the leader of each of these shards, as a five-minute average.", "shard", read)
 	s.by(gauge, "polylog_shard_commands_per_second", "Commands logged in each of these shards, as a five-minute average.", "shard", commands)
 }
 
@@ -250,7 +266,8 @@ func writeDisks(s *scrape, status *membership.Status) {
 		}
 	}
 	s.by(gauge, "polylog_cluster_disks", "Nodes of the whole cluster whose disk is full or steadily slow.", "state", disks)
-	s.one(gauge, "polylog_cluster_shards_starved", "Replicas on this node that are behind for lack of disk space.", float64(status.StarvedShards()))
+	s.one(gauge, "polylog_cluster_shards_starved",
+		"Replicas on this node that are behind for lack of disk space.", float64(status.StarvedShards()))
 	s.one(gauge, "polylog_disk_write_seconds", "Typical time of this cluster node's writes in the last 30 seconds; 0: too few writes.", writeTime)
 }
 
@@ -261,7 +278,8 @@ func writeMoves(s *scrape, status *membership.Status) {
 		moves[m.State]++
 		left += float64(m.Bytes - m.CopiedBytes)
 	}
-	s.one(gauge, "polylog_cluster_shards_under_replicated", "Shards of the whole cluster with fewer than three replicas that this node can reach.", float64(status.UnderReplicated()))
+	s.one(gauge, "polylog_cluster_shards_under_replicated",
+		"Shards of the whole cluster with fewer than three replicas that this node can reach.", float64(status.UnderReplicated()))
 	s.by(gauge, "polylog_cluster_moves", "Moves of replicas in the whole cluster: running, waiting or blocked.", "state", moves)
 	s.one(gauge, "polylog_cluster_moves_remaining_bytes", "Bytes that these moves have yet to copy.", left)
 }
@@ -273,5 +291,6 @@ func writeTracing(s *scrape) {
 	}
 	s.by(counter, "polylog_tracing_spans_total", "Spans sent to the collector: exported or failed.", "result",
 		map[string]float64{"exported": float64(exported), "failed": float64(failed)})
-	s.one(counter, "polylog_tracing_dropped_total", "Batches and deliveries that got no spans because tracing could not keep up.", float64(dropped))
+	s.one(counter, "polylog_tracing_dropped_total",
+		"Batches and deliveries that got no spans because tracing could not keep up.", float64(dropped))
 }

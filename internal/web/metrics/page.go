@@ -67,7 +67,8 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := &scrape{request: r.WithContext(ctx), node: p.node, broker: p.node.Broker(), meter: p.meter}
 	s.silent = sync.OnceValue(func() ops.Silent { return ops.FindSilent(ctx, s.broker) })
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
-	if s.openMetrics = prefersOpenMetrics(r.Header); s.openMetrics {
+	s.openMetrics = prefersOpenMetrics(r.Header)
+	if s.openMetrics {
 		format = expfmt.NewFormat(expfmt.TypeOpenMetrics)
 	}
 	w.Header().Set("Content-Type", string(format))
@@ -105,7 +106,8 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func untypeClashes(families []*dto.MetricFamily) {
 	for _, f := range families {
 		short, cut := strings.CutSuffix(f.GetName(), "_total")
-		if !cut || f.GetType() != dto.MetricType_COUNTER || !slices.ContainsFunc(families, func(o *dto.MetricFamily) bool { return o.GetName() == short }) {
+		if !cut || f.GetType() != dto.MetricType_COUNTER ||
+			!slices.ContainsFunc(families, func(o *dto.MetricFamily) bool { return o.GetName() == short }) {
 			continue
 		}
 		f.Type = dto.MetricType_UNTYPED.Enum()

@@ -191,7 +191,8 @@ func writeRabbit(s *scrape, list []*queue, perObject bool) {
 // endpoints. RabbitMQ's dashboards select nodes by these labels.
 func writeIdentity(s *scrape, endpoint string) {
 	b := s.broker
-	s.one(gauge, "rabbitmq_identity_info", "Node and cluster identity, for joins on its labels; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
+	s.one(gauge, "rabbitmq_identity_info", "Node and cluster identity, for joins on its labels; always 1.",
+		1, "rabbitmq_cluster", b.Metadata.ClusterName(),
 		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", rabbit.NodeName(b))
 	s.one(gauge, "rabbitmq_build_info", "Version information; always 1.", 1,
 		"erlang_version", "", "product_name", "Polylog", "product_version", s.node.Version(), "rabbitmq_version", amqp.DefaultVersion)

@@ -20,7 +20,9 @@ func writeRedpanda(s *scrape) {
 	groups, _ := s.groups(func(g *ops.Group) bool { return g.Kind == ops.Kafka && s.coordinates(g) })
 	t := newTable(s, groups, func(g *ops.Group) labels { return label("redpanda_group", g.Name) })
 	t.ints(gauge, "redpanda_kafka_consumer_group_consumers", "Members of a group.", members)
-	t.ints(gauge, "redpanda_kafka_consumer_group_topics", "Topics for which the group has committed offsets.", func(g *ops.Group) int64 { return int64(len(sumByTopic(committedOf(g)))) })
+	t.ints(gauge, "redpanda_kafka_consumer_group_topics", "Topics for which the group has committed offsets.", func(g *ops.Group) int64 {
+		return int64(len(sumByTopic(committedOf(g))))
+	})
 	newTable(s, committedOf(groups...), func(p position) labels {
 		return label("redpanda_group", p.group.Name, "redpanda_partition", number(p.Number), "redpanda_topic", p.Topic)
 	}).ints(gauge, "redpanda_kafka_consumer_group_committed_offset", "Committed offset.", position.offset)
@@ -32,7 +34,8 @@ func writeRedpandaNode(s *scrape) {
 	s.one(counter, "redpanda_application_uptime_seconds_total", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
 	s.one(counter, "redpanda_cpu_busy_seconds_total", "CPU time, averaged over the cores.", processorTime()/float64(runtime.GOMAXPROCS(0)))
 	s.one(gauge, "redpanda_memory_allocated_memory", "Bytes of memory in use.", float64(h.Memory.Used))
-	s.one(gauge, "redpanda_memory_available_memory", "Bytes left until messages are refused.", float64(h.Memory.Limit-min(h.Memory.Used, h.Memory.Limit)))
+	s.one(gauge, "redpanda_memory_available_memory", "Bytes left until messages are refused.",
+		float64(h.Memory.Limit-min(h.Memory.Used, h.Memory.Limit)))
 	s.one(gauge, "redpanda_storage_disk_free_bytes", "Free space of the disk.", float64(h.Free))
 	s.one(gauge, "redpanda_storage_disk_total_bytes", "Size of the disk.", float64(h.Total))
 	s.one(gauge, "redpanda_storage_disk_free_space_alert", "0 ok, 1 filling up, 2 full or failed.", float64(min(h.State, store.DiskFull)))

@@ -58,7 +58,8 @@ func (s *scrape) parked() (all []parking) {
 			continue
 		}
 		p := parking{queue: &queue{q, q.Stats()}}
-		if p.failed = p.Ready; latest != nil {
+		p.failed = p.Ready
+		if latest != nil {
 			p.failed = min(p.Ready, failed[[2]string{q.Tenant(), q.Name()}])
 		}
 		all = append(all, p)
@@ -115,7 +116,8 @@ func (s *scrape) withViews(all []partition) (known []partition) {
 		s.node.Logger().Warn("the offsets of partitions are missing from a metrics scrape", "error", err)
 	}
 	for _, p := range all {
-		if p.view = views[p.Partition]; p.view != nil {
+		p.view = views[p.Partition]
+		if p.view != nil {
 			known = append(known, p)
 		}
 	}

@@ -23,7 +23,10 @@ func writeSQL(s *scrape) {
 	for _, state := range queryStates {
 		queries[stateLabel(state)] = float64(t.Persistent[state])
 	}
-	s.by(gauge, "polylog_sql_relations", "Streams and tables in the cluster.", "kind", map[string]float64{"stream": float64(t.Streams), "table": float64(t.Tables)})
+	s.by(gauge, "polylog_sql_relations", "Streams and tables in the cluster.", "kind", map[string]float64{
+		"stream": float64(t.Streams),
+		"table":  float64(t.Tables),
+	})
 	s.by(gauge, "polylog_sql_queries", "Persistent queries in the cluster: running, paused or error.", "state", queries)
 	s.one(gauge, "polylog_sql_client_queries", "SELECT and PRINT statements that clients of this node wait for.", float64(t.Clients))
 	s.one(counter, "polylog_sql_statements_total", "SQL statements, failed ones included.", float64(t.Statements))
@@ -73,14 +76,25 @@ func writeEachQuery(s *scrape) {
 	count := func(c exec.Counter) func(sql.TenantQuery) int64 {
 		return func(q sql.TenantQuery) int64 { return q.Status.Counters[c] }
 	}
-	t.ints(gauge, "polylog_sql_query_lag_records", "Source records that a query has not processed.", func(q sql.TenantQuery) int64 { return q.Status.Lag })
-	t.ints(gauge, "polylog_sql_query_in_flight_records", "Records that a query has read and that are not yet in its sink.", func(q sql.TenantQuery) int64 { return q.Status.InFlight })
-	t.ints(gauge, "polylog_sql_query_state_bytes", "Size of a query's state and of its records in flight, on each replica's disk.", func(q sql.TenantQuery) int64 { return q.Status.DiskBytes })
+	t.ints(gauge, "polylog_sql_query_lag_records", "Source records that a query has not processed.", func(q sql.TenantQuery) int64 {
+		return q.Status.Lag
+	})
+	t.ints(gauge, "polylog_sql_query_in_flight_records",
+		"Records that a query has read and that are not yet in its sink.", func(q sql.TenantQuery) int64 {
+			return q.Status.InFlight
+		})
+	t.ints(gauge, "polylog_sql_query_state_bytes",
+		"Size of a query's state and of its records in flight, on each replica's disk.", func(q sql.TenantQuery) int64 {
+			return q.Status.DiskBytes
+		})
 	t.ints(counter, "polylog_sql_query_records_in_total", "Records that a query has read.", count(exec.RecordsIn))
 	t.ints(counter, "polylog_sql_query_records_out_total", "Records that a query has written.", count(exec.RecordsOut))
-	t.ints(counter, "polylog_sql_query_expression_errors_total", "Expressions that failed for a row, and yielded NULL.", count(exec.ExpressionFailed))
-	t.ints(counter, "polylog_sql_query_partly_read_total", "Records that became rows, but with a value that was changed to fit its column.", count(exec.PartlyRead))
-	t.ints(counter, "polylog_sql_query_miscomputed_total", "Aggregates that exceeded their type or a limit, and integers that wrapped around.", count(exec.Miscomputed))
+	t.ints(counter, "polylog_sql_query_expression_errors_total",
+		"Expressions that failed for a row, and yielded NULL.", count(exec.ExpressionFailed))
+	t.ints(counter, "polylog_sql_query_partly_read_total",
+		"Records that became rows, but with a value that was changed to fit its column.", count(exec.PartlyRead))
+	t.ints(counter, "polylog_sql_query_miscomputed_total",
+		"Aggregates that exceeded their type or a limit, and integers that wrapped around.", count(exec.Miscomputed))
 	t.ints(counter, "polylog_sql_query_join_misses_total", "Rows of a stream that found no row in the joined table.", count(exec.JoinMissed))
 	for _, q := range queries {
 		for i, n := range q.Status.Counters {

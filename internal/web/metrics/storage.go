@@ -9,8 +9,10 @@ func writeTier(s *scrape) {
 	s.by(gauge, "polylog_tier_objects", "Tiered objects of the whole cluster: live, or released and waiting to be deleted.", "state",
 		map[string]float64{"live": float64(t.Objects), "released": float64(t.ReleasedObjects)})
 	s.one(gauge, "polylog_tier_bytes", "Size of the live tiered objects of the whole cluster.", float64(t.Bytes))
-	s.one(gauge, "polylog_tier_waiting_bytes", "Records that are not uploaded yet, in the tiered partitions that this node leads.", float64(t.WaitingBytes))
-	s.one(counter, "polylog_tier_slowed_seconds_total", "Time for which producers had to wait, because they outran the uploads on a disk over 80 % full.", float64(t.SlowedMs)/1000)
+	s.one(gauge, "polylog_tier_waiting_bytes",
+		"Records that are not uploaded yet, in the tiered partitions that this node leads.", float64(t.WaitingBytes))
+	s.one(counter, "polylog_tier_slowed_seconds_total",
+		"Time for which producers had to wait, because they outran the uploads on a disk over 80 % full.", float64(t.SlowedMs)/1000)
 	s.by(counter, "polylog_tier_uploads_total", "Uploads of tiered objects: ok or failed.", "result",
 		map[string]float64{"ok": float64(t.Uploads), "failed": float64(t.FailedUploads)})
 	s.one(counter, "polylog_tier_uploaded_bytes_total", "Bytes of tiered objects uploaded.", float64(t.UploadedBytes))
@@ -19,7 +21,8 @@ func writeTier(s *scrape) {
 	s.one(counter, "polylog_tier_read_bytes_total", "Bytes downloaded for readers.", float64(t.ReadBytes))
 	s.one(gauge, "polylog_tier_cache_bytes", "Size of the cache of tiered records on disk.", float64(t.CacheBytes))
 	s.one(counter, "polylog_tier_deleted_objects_total", "Tiered objects deleted from the bucket.", float64(t.DeletedObjects))
-	s.one(gauge, "polylog_tier_stopped_timelines", "Timelines in which nothing is deleted until 'polylog tier take-over'.", float64(len(t.StoppedTimelines)))
+	s.one(gauge, "polylog_tier_stopped_timelines",
+		"Timelines in which nothing is deleted until 'polylog tier take-over'.", float64(len(t.StoppedTimelines)))
 }
 
 func writeBackup(s *scrape) {

@@ -20,5 +20,6 @@ func writeTrash(s *scrape) {
 	for reason := range topic.EraseReasons {
 		erased[reason.String()] = float64(meta.Erased(reason))
 	}
-	s.by(counter, "polylog_trash_erased_total", "Objects erased from the trash: requested, expired, or early for a limit or a disk.", "reason", erased)
+	s.by(counter, "polylog_trash_erased_total",
+		"Objects erased from the trash: requested, expired, or early for a limit or a disk.", "reason", erased)
 }

@@ -7,7 +7,8 @@ func writeUnroutable(s *scrape) {
 	for outcome, n := range s.broker.Metadata.OwnUnroutable() {
 		counts[unroutable.Outcome(outcome).String()] = float64(n)
 	}
-	s.by(counter, "polylog_unroutable_messages_total", "Messages that this node's AMQP, MQTT, STOMP and SNS clients have published, and that no queue has received.", "outcome", counts)
+	s.by(counter, "polylog_unroutable_messages_total",
+		"Messages that this node's AMQP, MQTT, STOMP and SNS clients have published, and that no queue has received.", "outcome", counts)
 }
 
 // writeEachExchange leaves out the exchanges that have routed all their messages.

@@ -68,7 +68,8 @@ func (w *writer) sample(name string, l labels, v float64) {
 	if l != "" {
 		b = append(append(append(b, '{'), l...), '}')
 	}
-	if b = append(b, ' '); v == float64(int64(v)) {
+	b = append(b, ' ')
+	if v == float64(int64(v)) {
 		b = strconv.AppendInt(b, int64(v), 10)
 	} else {
 		b = strconv.AppendFloat(b, v, 'g', -1, 64)

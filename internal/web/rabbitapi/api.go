@@ -51,7 +51,11 @@ var tags = map[need][]string{
 // The map lacking holds, for each need, the name that RabbitMQ's error messages use for the
 // missing tag.
 var lacking = map[need]string{
-	needUser: "management", needUserOrMonitor: "management", needPolicymaker: "policymaker", needMonitoring: "monitor", needAdministrator: "administrator",
+	needUser:          "management",
+	needUserOrMonitor: "management",
+	needPolicymaker:   "policymaker",
+	needMonitoring:    "monitor",
+	needAdministrator: "administrator",
 }
 
 // apiRoute is a row of the table of the API.

@@ -36,7 +36,8 @@ func (a *api) logins(q *request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list := []attemptsInfo{{"http", t.all, t.failed, t.all - t.failed}}
-	if all, failed = all-t.before, failed-t.beforeFailed; all > 0 {
+	all, failed = all-t.before, failed-t.beforeFailed
+	if all > 0 {
 		list = append(list, attemptsInfo{"amqp091", all, failed, all - failed})
 	}
 	q.answer(list)

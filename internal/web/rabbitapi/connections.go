@@ -215,11 +215,24 @@ func (a *api) describeChannels(q *request, c *rabbit.ConnectionInfo) []channelIn
 	for _, ch := range c.Channels {
 		name, now := channelName(c, ch.Number), messageNumbers(ch.Counts)
 		list = append(list, channelInfo{
-			Name: name, Number: ch.Number, Node: c.Node, Vhost: c.Vhost, User: c.User, State: "running",
-			Confirm: ch.Confirms, Transactional: ch.Tx, Consumers: len(ch.Consumers), Unacked: ch.Unacked, Prefetch: ch.PerConsumer, GlobalPrefetch: ch.Prefetch,
-			Connection: peer{c.Name, host, port}, Who: c.User,
-			Unconfirmed: ch.Unconfirmed, Uncommitted: ch.Uncommitted, UncommittedAcks: ch.UncommittedAcks,
-			Stats: a.rates.ofPeer(name, now).stats(0, messageNames, now, ageOf(q.r, messageRates)),
+			Name:            name,
+			Number:          ch.Number,
+			Node:            c.Node,
+			Vhost:           c.Vhost,
+			User:            c.User,
+			State:           "running",
+			Confirm:         ch.Confirms,
+			Transactional:   ch.Tx,
+			Consumers:       len(ch.Consumers),
+			Unacked:         ch.Unacked,
+			Prefetch:        ch.PerConsumer,
+			GlobalPrefetch:  ch.Prefetch,
+			Connection:      peer{c.Name, host, port},
+			Who:             c.User,
+			Unconfirmed:     ch.Unconfirmed,
+			Uncommitted:     ch.Uncommitted,
+			UncommittedAcks: ch.UncommittedAcks,
+			Stats:           a.rates.ofPeer(name, now).stats(0, messageNames, now, ageOf(q.r, messageRates)),
 		})
 	}
 	return list
@@ -296,7 +309,13 @@ func describeConsumers(q *request, c *rabbit.ConnectionInfo, ch *rabbit.ChannelI
 	list := []consumerInfo{}
 	for _, one := range ch.Consumers {
 		info := consumerInfo{
-			Tag: one.Tag, Exclusive: one.Exclusive, Ack: !one.NoAck, Prefetch: one.Prefetch, Active: one.Active, Status: "up", Arguments: definitions.ObjectOf(one.Arguments),
+			Tag:       one.Tag,
+			Exclusive: one.Exclusive,
+			Ack:       !one.NoAck,
+			Prefetch:  one.Prefetch,
+			Active:    one.Active,
+			Status:    "up",
+			Arguments: definitions.ObjectOf(one.Arguments),
 		}
 		info.Queue.Name, info.Queue.Vhost = one.Queue, c.Vhost
 		if on := q.broker.Queue(c.Vhost, one.Queue); on != nil {

@@ -12,7 +12,17 @@ type Route struct{ Pattern, Need string }
 // Routes returns all API routes.
 func Routes() (all []Route) {
 	for _, r := range routes {
-		all = append(all, Route{r.pattern, map[need]string{needNothing: "nothing", needUser: "user", needUserOrMonitor: "user", needPolicymaker: "policymaker", needMonitoring: "monitoring", needAdministrator: "administrator"}[r.need]})
+		all = append(all, Route{
+			r.pattern,
+			map[need]string{
+				needNothing:       "nothing",
+				needUser:          "user",
+				needUserOrMonitor: "user",
+				needPolicymaker:   "policymaker",
+				needMonitoring:    "monitoring",
+				needAdministrator: "administrator",
+			}[r.need],
+		})
 	}
 	return all
 }

@@ -47,7 +47,8 @@ func intercept(m *managed, before func(method uint32)) string {
 				return
 			}
 			rest := make([]byte, binary.BigEndian.Uint32(head[3:])+1)
-			if _, err = io.ReadFull(from, rest); err == nil && head[0] == 1 {
+			_, err = io.ReadFull(from, rest)
+			if err == nil && head[0] == 1 {
 				before(binary.BigEndian.Uint32(rest))
 			}
 			_, err = to.Write(slices.Concat(head, rest))
@@ -91,7 +92,8 @@ func TestReplacedQueueMissesNothing(t *testing.T) {
 			armed = true
 			mu.Unlock()
 			m.ok(204, "PUT", "/api/parameters/federation-upstream/%2F/u", `{"value":{"reconnect-delay":0.1,"message-ttl":3600000,"uri":"`+uri+`"}}`)
-			if <-over; t.Failed() {
+			<-over
+			if t.Failed() {
 				return
 			}
 			var got []string

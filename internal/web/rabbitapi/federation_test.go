@@ -48,7 +48,8 @@ func TestFederatedExchange(t *testing.T) {
 			t.Errorf("%s is %v, want %v", field, l[field], want)
 		}
 	}
-	if c := get[object](m, "/api/connections/"+url.PathEscape(l["local_connection"].(string))); c["user_provided_name"] != "Federation link (upstream: u, policy: p)" {
+	c := get[object](m, "/api/connections/"+url.PathEscape(l["local_connection"].(string)))
+	if c["user_provided_name"] != "Federation link (upstream: u, policy: p)" {
 		t.Errorf("the connection: %v", c)
 	}
 	if c := l["local_channel"].(object); c["confirm"] != true {
@@ -105,12 +106,15 @@ func TestChangedUpstreamKeepsItsBacklog(t *testing.T) {
 		missing := map[string]bool{}
 		for i := range 5 {
 			body := fmt.Sprint(i, c.shown)
-			if missing[body] = true; !publish(m, vhost, exchange, "k", body) {
+			missing[body] = true
+			if !publish(m, vhost, exchange, "k", body) {
 				t.Fatalf("before %s, the upstream routes nothing to the link", c.fields)
 			}
 		}
 		m.ok(204, "PUT", "/api/parameters/federation-upstream/%2F/u", `{"value":{"reconnect-delay":0.1,"message-ttl":3600000,`+c.fields+`}}`)
-		eventually(m, "/api/federation-links", func(all []object) bool { return linked("running")(all) && strings.Contains(fmt.Sprint(all), c.shown) })
+		eventually(m, "/api/federation-links", func(all []object) bool {
+			return linked("running")(all) && strings.Contains(fmt.Sprint(all), c.shown)
+		})
 		late := fmt.Sprint("late-", round) // a binding that is added while the backlog cannot move
 		m.ok(201, "POST", "/api/bindings/%2F/e/x/q/q", `{"routing_key":"`+late+`"}`)
 		eventually(m, "/api/bindings/"+c.vhost, func(all []object) bool {
@@ -182,10 +186,12 @@ func TestFederatedQueue(t *testing.T) {
 	m := upstreamed(t, `,"queue":"there","consumer-tag":"tag","prefetch-count":1`)
 	m.ok(201, "PUT", "/api/queues/%2F/here", `{"durable":true,"arguments":{"x-max-length":9}}`)
 	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^here","apply-to":"queues","definition":{"federation-upstream":"u"}}`)
-	if l := eventually(m, "/api/federation-links", linked("running"))[0]; l["queue"] != "here" || l["upstream_queue"] != "there" || l["consumer_tag"] != "tag" {
+	l := eventually(m, "/api/federation-links", linked("running"))[0]
+	if l["queue"] != "here" || l["upstream_queue"] != "there" || l["consumer_tag"] != "tag" {
 		t.Errorf("the link: %v", l)
 	}
-	if q := get[object](m, "/api/queues/up/there"); q["durable"] != true || q["arguments"].(object)["x-max-length"] != 9.0 || q["consumers"] != 0.0 {
+	q := get[object](m, "/api/queues/up/there")
+	if q["durable"] != true || q["arguments"].(object)["x-max-length"] != 9.0 || q["consumers"] != 0.0 {
 		t.Errorf("made at the upstream: %v", q)
 	}
 	publish(m, "up", "amq.default", "there", "1")

@@ -41,7 +41,8 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request) {
 			a.guard(&routes[i], w, r)
 			return
 		}
-		if known = append(known, method); method == http.MethodGet {
+		known = append(known, method)
+		if method == http.MethodGet {
 			known = append(known, http.MethodHead)
 		}
 	}

@@ -158,10 +158,25 @@ func (a *api) checkPort(q *request) {
 
 // protocolNames maps alternative protocol names to the canonical ones.
 var protocolNames = map[string]string{
-	"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp-0-9-1": "amqp", "amqps": "amqp/ssl", "amqp/tls": "amqp/ssl", "http/ssl": "https",
-	"amqp10": "amqp", "amqp1.0": "amqp", "amqp-1.0": "amqp",
-	"mqtts": "mqtt/ssl", "mqtt/tls": "mqtt/ssl", "web-mqtt": "http/web-mqtt", "web-mqtt/tls": "https/web-mqtt", "web-mqtt/ssl": "https/web-mqtt",
-	"stomps": "stomp/ssl", "stomp/tls": "stomp/ssl", "web-stomp": "http/web-stomp", "web-stomp/tls": "https/web-stomp", "web-stomp/ssl": "https/web-stomp",
+	"amqp091":       "amqp",
+	"amqp0.9.1":     "amqp",
+	"amqp-0-9-1":    "amqp",
+	"amqps":         "amqp/ssl",
+	"amqp/tls":      "amqp/ssl",
+	"http/ssl":      "https",
+	"amqp10":        "amqp",
+	"amqp1.0":       "amqp",
+	"amqp-1.0":      "amqp",
+	"mqtts":         "mqtt/ssl",
+	"mqtt/tls":      "mqtt/ssl",
+	"web-mqtt":      "http/web-mqtt",
+	"web-mqtt/tls":  "https/web-mqtt",
+	"web-mqtt/ssl":  "https/web-mqtt",
+	"stomps":        "stomp/ssl",
+	"stomp/tls":     "stomp/ssl",
+	"web-stomp":     "http/web-stomp",
+	"web-stomp/tls": "https/web-stomp",
+	"web-stomp/ssl": "https/web-stomp",
 }
 
 func (a *api) checkProtocol(q *request) {

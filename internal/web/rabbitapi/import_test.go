@@ -82,8 +82,14 @@ var importCases = []struct {
 	},
 	{"policies with settings of RabbitMQ's storage", `{"policies":[{"vhost":"/","name":"p","pattern":"^q","apply-to":"queues","definition":{"max-length":5,"max-in-memory-length":2,"ha-mode":"all"},"priority":0}],
 		"queues":[{"name":"q","vhost":"/"}]}`, 204, []string{"q"}, nil},
-	{"policies with settings of plugins", `{"policies":[{"vhost":"/","name":"p","pattern":"^q","definition":{"max-length":5,"shards-per-node":2}},{"vhost":"/","name":"r","pattern":"^q","definition":{"shards-per-node":2}}],
-		"queues":[{"name":"q","vhost":"/"}]}`, 204, []string{"q"}, []string{"policy 'p' in vhost '/': not recognised as policy settings: shards-per-node", "policy 'r'"}},
+	{
+		"policies with settings of plugins",
+		`{"policies":[{"vhost":"/","name":"p","pattern":"^q","definition":{"max-length":5,"shards-per-node":2}},{"vhost":"/","name":"r","pattern":"^q","definition":{"shards-per-node":2}}],
+		"queues":[{"name":"q","vhost":"/"}]}`,
+		204,
+		[]string{"q"},
+		[]string{"policy 'p' in vhost '/': not recognised as policy settings: shards-per-node", "policy 'r'"},
+	},
 	{"little is said", `{"exchanges":[{"name":"x","vhost":"/"}],"queues":[{"name":"q","vhost":"/","arguments":[]}],"bindings":[{"source":"x","vhost":"/","destination":"q"}],"users":null}`, 204, []string{"q"}, nil},
 	{"no vhost", `{"queues":[{"name":"q"}]}`, 204, []string{"q"}, []string{"definitions without a vhost: 1 went to '/'"}},
 	{"unknown fields", `{"explanation":"x","comment":"x","queues":[{"name":"q","vhost":"/","duarble":false}]}`, 204, []string{"q"}, []string{"field 'comment'", "'duarble' of queues: there is no such field"}},
@@ -153,7 +159,8 @@ func TestImportIntoOneVhost(t *testing.T) {
 	m.ok(200, "GET", "/api/policies/v/p", "")
 	m.ok(404, "GET", "/api/users/u", "")
 	m.ok(404, "POST", "/api/definitions/none", `{}`)
-	if m.imported("/api/definitions", `{"vhosts":[{"name":"v"}]}`); get[object](m, "/api/vhosts/v")["description"] != "mine" {
+	m.imported("/api/definitions", `{"vhosts":[{"name":"v"}]}`)
+	if get[object](m, "/api/vhosts/v")["description"] != "mine" {
 		t.Error("the description of the vhost is lost")
 	}
 }

@@ -144,7 +144,8 @@ func TestTopology(t *testing.T) {
 	m.ok(400, "PUT", "/api/queues/%2F/q", `{"durable":true,"arguments":{"x-max-length":11}}`)
 	m.ok(201, "POST", "/api/bindings/%2F/e/x/q/q", `{"routing_key":"a.*","arguments":{}}`)
 	m.ok(404, "POST", "/api/bindings/%2F/e/none/q/q", `{"routing_key":"a.*"}`)
-	if q := get[object](m, "/api/queues/%2F/q"); q["name"] != "q" || q["durable"] != true || q["arguments"].(object)["x-max-length"] != 10.0 || q["messages"] != 0.0 {
+	q := get[object](m, "/api/queues/%2F/q")
+	if q["name"] != "q" || q["durable"] != true || q["arguments"].(object)["x-max-length"] != 10.0 || q["messages"] != 0.0 {
 		t.Errorf("queue: %v", q)
 	}
 	bindings := get[[]object](m, "/api/queues/%2F/q/bindings")
@@ -312,7 +313,8 @@ func TestOverview(t *testing.T) {
 	m.ok(200, "GET", "/api/health/checks/alarms", "")
 	m.ok(200, "GET", "/api/health/checks/protocol-listener/amqp", "")
 	m.ok(503, "GET", "/api/health/checks/port-listener/1", "")
-	if n := get[[]object](m, "/api/nodes"); len(n) != 1 || n[0]["running"] != true || n[0]["sockets_total"] != float64(listen.Clients().Limit()) || n[0]["fd_used"] == nil {
+	n := get[[]object](m, "/api/nodes")
+	if len(n) != 1 || n[0]["running"] != true || n[0]["sockets_total"] != float64(listen.Clients().Limit()) || n[0]["fd_used"] == nil {
 		t.Errorf("nodes: %v", n)
 	}
 }

@@ -119,7 +119,8 @@ func (a *api) publish(q *request) {
 	routed := true
 	m := &wire.BasicPublish{Exchange: []byte(exchangeName(name)), RoutingKey: []byte(*body.Key), Mandatory: true}
 	ok := a.as(q, q.r.PathValue("vhost"), func(c localClient) (err error) {
-		if routed, err = c.Publish(m, &p, payload); errors.Is(err, client.ErrNacked) { // a queue is full
+		routed, err = c.Publish(m, &p, payload)
+		if errors.Is(err, client.ErrNacked) { // a queue is full
 			return nil
 		}
 		return err

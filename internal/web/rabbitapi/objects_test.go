@@ -50,7 +50,8 @@ func TestDefinitionsOfEveryKind(t *testing.T) {
 		}
 		definitions = m.ok(200, "GET", path, "")
 		var got, want map[string]any
-		if json.Unmarshal([]byte(definitions), &got) != nil || json.Unmarshal([]byte(strings.ReplaceAll(everyKind, "ACCOUNT", account)), &want) != nil {
+		if json.Unmarshal([]byte(definitions), &got) != nil ||
+			json.Unmarshal([]byte(strings.ReplaceAll(everyKind, "ACCOUNT", account)), &want) != nil {
 			t.Fatal("not JSON")
 		}
 		for part := range want {
@@ -169,7 +170,8 @@ func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	}
 	exported := from.ok(200, "GET", "/api/definitions", "")
 	for range 2 {
-		if report := to.imported("/api/definitions", exported); len(report.LeftOut) != 1 || !strings.Contains(report.LeftOut[0].Why, "stored, but has no effect") {
+		report := to.imported("/api/definitions", exported)
+		if len(report.LeftOut) != 1 || !strings.Contains(report.LeftOut[0].Why, "stored, but has no effect") {
 			t.Fatalf("%+v", report)
 		}
 	}

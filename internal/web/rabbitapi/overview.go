@@ -58,13 +58,27 @@ func (a *api) overview(q *request) {
 	now := a.rates.serverNumbers(q.broker, totals, a.rates.counts())
 	past := a.rates.of("", now)
 	q.answer(map[string]any{
-		"management_version": amqp.DefaultVersion, "rabbitmq_version": amqp.DefaultVersion,
-		"product_name": "Polylog", "product_version": a.node.Version(), "cluster_name": q.broker.Metadata.ClusterName(), "node": rabbit.NodeName(q.broker),
-		"erlang_version": "", "erlang_full_version": runtime.Version(), "rates_mode": "basic", "sample_retention_policies": retention,
-		"exchange_types": exchangeTypes(), "queue_totals": queueTotalsOf(totals, past.totals(ageOf(q.r, lengths))), "object_totals": objects, "message_stats": past.stats(firstMessage, messageNames, now, ageOf(q.r, messageRates)),
-		"churn_rates": past.stats(firstChurn, churnNames, now, ageOf(q.r, messageRates)),
-		"listeners":   a.listeners(q.broker), "contexts": a.contexts(q.broker), "statistics_db_event_queue": 0,
-		"disable_stats": false, "enable_queue_totals": false, "is_op_policy_updating_enabled": false,
+		"management_version":            amqp.DefaultVersion,
+		"rabbitmq_version":              amqp.DefaultVersion,
+		"product_name":                  "Polylog",
+		"product_version":               a.node.Version(),
+		"cluster_name":                  q.broker.Metadata.ClusterName(),
+		"node":                          rabbit.NodeName(q.broker),
+		"erlang_version":                "",
+		"erlang_full_version":           runtime.Version(),
+		"rates_mode":                    "basic",
+		"sample_retention_policies":     retention,
+		"exchange_types":                exchangeTypes(),
+		"queue_totals":                  queueTotalsOf(totals, past.totals(ageOf(q.r, lengths))),
+		"object_totals":                 objects,
+		"message_stats":                 past.stats(firstMessage, messageNames, now, ageOf(q.r, messageRates)),
+		"churn_rates":                   past.stats(firstChurn, churnNames, now, ageOf(q.r, messageRates)),
+		"listeners":                     a.listeners(q.broker),
+		"contexts":                      a.contexts(q.broker),
+		"statistics_db_event_queue":     0,
+		"disable_stats":                 false,
+		"enable_queue_totals":           false,
+		"is_op_policy_updating_enabled": false,
 	})
 }
 
@@ -101,7 +115,8 @@ var mechanisms = []map[string]any{
 func exchangeTypes() []map[string]any {
 	types := []map[string]any{}
 	for _, t := range []string{
-		"direct", "fanout", "headers", "topic", "x-consistent-hash", "x-delayed-message", "x-federation-upstream", "x-local-random", "x-modulus-hash", "x-random",
+		"direct", "fanout", "headers", "topic", "x-consistent-hash", "x-delayed-message",
+		"x-federation-upstream", "x-local-random", "x-modulus-hash", "x-random",
 	} {
 		types = append(types, map[string]any{"name": t, "description": "AMQP " + t + " exchange", "enabled": true})
 	}

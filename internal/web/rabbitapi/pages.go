@@ -53,7 +53,8 @@ func (q *request) pageRequest() (p *pageRequest, ok bool) {
 		if err != nil {
 			return invalid("bad_request", "Pagination parameters are invalid")
 		}
-		if *field.to = n; field.name == "page_size" {
+		*field.to = n
+		if field.name == "page_size" {
 			size = strconv.Itoa(n)
 		}
 	}
@@ -111,7 +112,8 @@ func (l *listing[K, T]) answer(q *request) {
 	p := page{Total: total, Filtered: found, Page: want.number, Size: want.size, Pages: (found + want.size - 1) / want.size}
 	// As in RabbitMQ, the page after the last full one exists, even if it is empty.
 	if want.number-1 > found/want.size {
-		fail(q.w, http.StatusBadRequest, "page_out_of_range", "Page out of range, page: "+strconv.Itoa(p.Page)+" page size: "+strconv.Itoa(p.Size)+", len: "+strconv.Itoa(found))
+		fail(q.w, http.StatusBadRequest, "page_out_of_range",
+			"Page out of range, page: "+strconv.Itoa(p.Page)+" page size: "+strconv.Itoa(p.Size)+", len: "+strconv.Itoa(found))
 		return
 	}
 	items := l.make(l.all[(p.Page-1)*p.Size : min(p.Page*p.Size, found)])
@@ -168,7 +170,8 @@ func (l *listing[K, T]) key(k K, path string) (sortKey, error) {
 func column[K any](all []K, field func(K) (v any, ok bool)) (values []any, ok bool) {
 	values = make([]any, len(all))
 	for i, k := range all {
-		if values[i], ok = field(k); !ok {
+		values[i], ok = field(k)
+		if !ok {
 			return nil, false
 		}
 	}

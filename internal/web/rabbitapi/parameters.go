@@ -96,7 +96,8 @@ func (a *api) putParameter(q *request) {
 		return
 	}
 	var ok bool
-	if p.Value, ok = q.value(); !ok {
+	p.Value, ok = q.value()
+	if !ok {
 		return
 	}
 	vhosts, err := (*ops.Parameter)(&p).Check()
@@ -154,7 +155,8 @@ func (a *api) putGlobalParameter(q *request) {
 		return
 	}
 	var ok bool
-	if g.Value, ok = q.value(); !ok {
+	g.Value, ok = q.value()
+	if !ok {
 		return
 	}
 	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) {

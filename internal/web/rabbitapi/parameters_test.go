@@ -26,7 +26,11 @@ func TestParameters(t *testing.T) {
 	m.ok(404, "DELETE", limits, "")
 	m.ok(404, "GET", limits, "")
 	for component, why := range map[string]string{
-		"shovel": "Must specify 'src-exchange' or 'src-queue'", "federation-upstream": `Key \"uri\" not found in p`, "federation-upstream-set": "must be a list", "operator_policy": "policies may not be set", "mine": "component mine not found",
+		"shovel":                  "Must specify 'src-exchange' or 'src-queue'",
+		"federation-upstream":     `Key \"uri\" not found in p`,
+		"federation-upstream-set": "must be a list",
+		"operator_policy":         "policies may not be set",
+		"mine":                    "component mine not found",
 	} {
 		if body := m.ok(400, "PUT", "/api/parameters/"+component+"/%2F/p", `{"value":{}}`); !strings.Contains(body, why) {
 			t.Errorf("%s: %s", component, body)
@@ -94,7 +98,8 @@ func TestLimits(t *testing.T) {
 	}
 
 	m.ok(204, "PUT", "/api/parameters/vhost-limits/%2F/limits", `{"value":{"max-connections":9}}`)
-	if l := get[[]object](m, "/api/vhost-limits"); len(l) != 1 || len(l[0]["value"].(object)) != 1 || l[0]["value"].(object)["max-connections"] != 9.0 {
+	l := get[[]object](m, "/api/vhost-limits")
+	if len(l) != 1 || len(l[0]["value"].(object)) != 1 || l[0]["value"].(object)["max-connections"] != 9.0 {
 		t.Errorf("limits replaced as a parameter: %v", l)
 	}
 	for range 2 {
@@ -134,7 +139,8 @@ func TestForeignParameters(t *testing.T) {
 		`"policies":[{"vhost":"v","name":"federation","pattern":"b","definition":{"federation-upstream":"u"}}],` +
 		`"parameters":[{"vhost":"v","component":"shovel","name":"s","value":{}},` +
 		`{"vhost":"v","component":"federation-upstream","name":"bad","value":{"uri":"http://h"}},{"vhost":"v","component":"federation-upstream","name":"u","value":{"uri":"amqp://h"}},{"vhost":"v","component":"vhost-limits","name":"limits","value":[]}]}`
-	if body := m.ok(400, "POST", "/api/definitions", d); !strings.Contains(body, "shovel 's' in vhost 'v'") || !strings.Contains(body, "federation-upstream 'bad' in vhost 'v'") {
+	body := m.ok(400, "POST", "/api/definitions", d)
+	if !strings.Contains(body, "shovel 's' in vhost 'v'") || !strings.Contains(body, "federation-upstream 'bad' in vhost 'v'") {
 		t.Errorf("refused: %s", body)
 	}
 	m.ok(204, "POST", "/api/definitions?unsupported=skip", d)
@@ -151,7 +157,8 @@ func TestForeignParameters(t *testing.T) {
 func TestEffectivePolicies(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/q", `{}`)
-	if q := get[object](m, "/api/queues/%2F/q"); q["policy"] != nil || q["operator_policy"] != nil || len(q["effective_policy_definition"].(object)) != 0 {
+	if q := get[object](m, "/api/queues/%2F/q"); q["policy"] != nil ||
+		q["operator_policy"] != nil || len(q["effective_policy_definition"].(object)) != 0 {
 		t.Errorf("without policies: %v", q)
 	}
 	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^q","definition":{"max-length":9,"message-ttl":60000}}`)
@@ -171,7 +178,8 @@ func TestScaler(t *testing.T) {
 	m.ok(201, "PUT", "/api/queues/%2F/work-b", `{}`)
 	m.ok(201, "PUT", "/api/queues/%2F/other", `{}`)
 	for range 3 {
-		m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"work-a","payload":"x","payload_encoding":"string","properties":{}}`)
+		m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish",
+			`{"routing_key":"work-a","payload":"x","payload_encoding":"string","properties":{}}`)
 	}
 	q := get[object](m, "/api/queues/%2F/work-a")
 	rate, isRate := q["message_stats"].(object)["publish_details"].(object)["rate"].(float64)

@@ -30,7 +30,11 @@ func (q *request) policymaker() *policymaker.User {
 }
 
 func (p *parameterInfo) stored() *metadata.Parameter {
-	return &metadata.Parameter{Key: metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, Value: p.Value, Author: p.Author}
+	return &metadata.Parameter{
+		Key:    metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name},
+		Value:  p.Value,
+		Author: p.Author,
+	}
 }
 
 // authorizeParameter returns why the user may not set a valid parameter.
@@ -70,7 +74,13 @@ func (p *parameterInfo) checkHidden() error { return policymaker.CheckHidden(p.s
 // storedPolicy converts a policy. A definition that cannot be converted is left out, since it is refused later.
 func storedPolicy(p *policyInfo) *metadata.Policy {
 	definition, _ := field.FromJSON(p.Definition)
-	return &metadata.Policy{Tenant: p.Vhost, Name: p.Name, Pattern: p.Pattern, ApplyTo: cmp.Or(p.ApplyTo, routing.ToAll), Definition: routing.Table(definition)}
+	return &metadata.Policy{
+		Tenant:     p.Vhost,
+		Name:       p.Name,
+		Pattern:    p.Pattern,
+		ApplyTo:    cmp.Or(p.ApplyTo, routing.ToAll),
+		Definition: routing.Table(definition),
+	}
 }
 
 // authorizePolicy returns why the user may not set a policy.

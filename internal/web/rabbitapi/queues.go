@@ -92,7 +92,8 @@ type replicas struct {
 func (r *replicas) addFollowers(p *shard.Partition) {
 	for _, id := range p.Replicas() {
 		if name := rabbit.NameOfNode(id); name != r.Leader {
-			if r.Members = append(r.Members, name); !p.Offline(id) {
+			r.Members = append(r.Members, name)
+			if !p.Offline(id) {
 				r.Online = append(r.Online, name)
 			}
 		}
@@ -106,8 +107,14 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) 
 	}
 	s := queue.Stats()
 	state := queueState{
-		Queue: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: rabbit.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
-		Bytes: s.Bytes, Consumers: s.Consumers, Scheduled: s.Scheduled,
+		Queue:     info,
+		Exclusive: exclusive,
+		Type:      typeOf(queue.Definition()),
+		Node:      rabbit.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())),
+		State:     "running",
+		Bytes:     s.Bytes,
+		Consumers: s.Consumers,
+		Scheduled: s.Scheduled,
 	}
 	if state.Type != "classic" {
 		state.replicas = &replicas{state.Node, []string{state.Node}, []string{state.Node}, s.DeadLettering}
@@ -214,7 +221,8 @@ func (a *api) queueColumn(b *broker.Broker, path string, all []*queues.Queue) (v
 }
 
 func (a *api) queueField(queue *queues.Queue, path string) (v any, ok bool) {
-	if v, ok = declaredField(queue, path); ok {
+	v, ok = declaredField(queue, path)
+	if ok {
 		return v, true
 	}
 	s := queue.Stats()
@@ -233,7 +241,8 @@ func (a *api) queueField(queue *queues.Queue, path string) (v any, ok bool) {
 	}
 	i := slices.Index(totalNames, name)
 	if counted, is := strings.CutPrefix(name, "message_stats."); is {
-		if i = slices.Index(queueNames, counted); i >= 0 {
+		i = slices.Index(queueNames, counted)
+		if i >= 0 {
 			i += len(totalNames)
 		}
 	}

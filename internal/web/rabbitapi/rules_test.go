@@ -11,7 +11,8 @@ func TestRulesInDefinitions(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/users/ann", `{"password":"p","tags":""}`)
 	m.ok(204, "POST", "/api/definitions", `{"access_rules":[{"principal":"ann","operation":"read","resource":"topic","name":"orders"}]}`)
-	if got := m.ok(200, "GET", "/api/users/ann/permissions", ""); !strings.Contains(got, `"polylog_rules":["allow ann read on topic 'orders'"]`) {
+	got := m.ok(200, "GET", "/api/users/ann/permissions", "")
+	if !strings.Contains(got, `"polylog_rules":["allow ann read on topic 'orders'"]`) {
 		t.Errorf("permissions are %s", got)
 	}
 	all := m.ok(200, "GET", "/api/definitions", "")
@@ -20,7 +21,10 @@ func TestRulesInDefinitions(t *testing.T) {
 		t.Errorf("left out are %+v", r.LeftOut)
 	}
 	again := other.ok(200, "GET", "/api/definitions", "")
-	for _, part := range []string{`"polylog_scram":[{"mechanism":"SCRAM-SHA-256","iterations":4096`, `"access_rules":[{"principal":"ann","permission":"allow"`} {
+	for _, part := range []string{
+		`"polylog_scram":[{"mechanism":"SCRAM-SHA-256","iterations":4096`,
+		`"access_rules":[{"principal":"ann","permission":"allow"`,
+	} {
 		if !strings.Contains(all, part) || !strings.Contains(again, part) {
 			t.Errorf("no %s in\n%s\nor\n%s", part, all, again)
 		}

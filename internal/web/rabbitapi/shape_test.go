@@ -14,7 +14,8 @@ func TestForm(t *testing.T) {
 		m.ok(201, "PUT", "/api/queues/%2F/"+q, fmt.Sprintf(`{"durable":true,"arguments":{"x-max-length":%d}}`, 10-i))
 	}
 	for range 3 {
-		m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish", `{"properties":{},"routing_key":"mail","payload":"x","payload_encoding":"string"}`)
+		m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish",
+			`{"properties":{},"routing_key":"mail","payload":"x","payload_encoding":"string"}`)
 	}
 	for _, c := range []struct{ path, want string }{
 		{"queues?columns=name", `[{"name":"Orders-3"},{"name":"mail"},{"name":"news"},{"name":"orders-1"},{"name":"orders-2"}]`},

@@ -41,7 +41,13 @@ type shovelEnds struct {
 
 func describeShovel(node string, s *shovel.Status) shovelInfo {
 	x := shovelInfo{
-		Node: node, Timestamp: s.Since.Format(time.DateTime), Name: s.Name, Vhost: s.Vhost, Type: "dynamic", State: string(s.State), Reason: s.Reason,
+		Node:      node,
+		Timestamp: s.Since.Format(time.DateTime),
+		Name:      s.Name,
+		Vhost:     s.Vhost,
+		Type:      "dynamic",
+		State:     string(s.State),
+		Reason:    s.Reason,
 	}
 	if s.State != link.Running && s.State != link.Blocked {
 		return x

@@ -74,7 +74,8 @@ func TestShovels(t *testing.T) {
 	publish := func(bodies ...string) {
 		t.Helper()
 		for _, body := range bodies {
-			m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish", `{"properties":{},"routing_key":"from","payload":"`+body+`","payload_encoding":"string"}`)
+			m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish",
+				`{"properties":{},"routing_key":"from","payload":"`+body+`","payload_encoding":"string"}`)
 		}
 	}
 	const parameter = "/api/parameters/shovel/%2F/s"
@@ -131,7 +132,8 @@ func TestShovelToAFullQueue(t *testing.T) {
 	m.ok(201, "PUT", "/api/queues/%2F/to", `{"durable":true,"arguments":{"x-max-length":1,"x-overflow":"reject-publish"}}`)
 	publish := func(queue, body string) {
 		t.Helper()
-		m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish", `{"properties":{},"routing_key":"`+queue+`","payload":"`+body+`","payload_encoding":"string"}`)
+		m.ok(200, "POST", "/api/exchanges/%2F/amq.default/publish",
+			`{"properties":{},"routing_key":"`+queue+`","payload":"`+body+`","payload_encoding":"string"}`)
 	}
 	publish("to", "in the way")
 	publish("from", "1")
@@ -143,7 +145,8 @@ func TestShovelToAFullQueue(t *testing.T) {
 	})
 	m.ok(200, "POST", "/api/queues/%2F/to/get", `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`)
 	eventually(m, "/api/shovels", func(all []object) bool { return len(all) == 0 })
-	if got := m.ok(200, "POST", "/api/queues/%2F/to/get", `{"count":5,"ackmode":"ack_requeue_false","encoding":"auto"}`); !strings.Contains(got, `"payload":"1"`) {
+	got := m.ok(200, "POST", "/api/queues/%2F/to/get", `{"count":5,"ackmode":"ack_requeue_false","encoding":"auto"}`)
+	if !strings.Contains(got, `"payload":"1"`) {
 		t.Errorf("moved: %s", got)
 	}
 }

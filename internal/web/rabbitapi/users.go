@@ -185,14 +185,18 @@ func (a *api) putPermission(q *request) {
 	if q.lacks(map[string]bool{"configure": body.Configure != nil, "write": body.Write != nil, "read": body.Read != nil}) {
 		return
 	}
-	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool { return route.TenantName(p.Tenant) == vhost })
+	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool {
+		return route.TenantName(p.Tenant) == vhost
+	})
 	p := apitypes.Permission{Tenant: vhost, Configure: *body.Configure, Write: *body.Write, Read: *body.Read}
 	q.changed(created, accesscontrol.For(q.ops).SetPermission(q.r.Context(), user, p))
 }
 
 func (a *api) deletePermission(q *request) {
 	user, vhost := q.r.PathValue("user"), q.r.PathValue("vhost")
-	if !slices.ContainsFunc(definitions.Permissions(q.broker), func(p definitions.Permission) bool { return p.User == user && p.Vhost == vhost }) {
+	if !slices.ContainsFunc(definitions.Permissions(q.broker), func(p definitions.Permission) bool {
+		return p.User == user && p.Vhost == vhost
+	}) {
 		q.notFound()
 		return
 	}

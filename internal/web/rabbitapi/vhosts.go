@@ -85,7 +85,11 @@ func (a *api) putVhost(q *request) {
 	if !q.read(&body) {
 		return
 	}
-	info := metadata.TenantInfo{Description: body.Description, Tags: strings.Join(definitions.TagList(body.Tags), ","), QueueType: body.QueueType}
+	info := metadata.TenantInfo{
+		Description: body.Description,
+		Tags:        strings.Join(definitions.TagList(body.Tags), ","),
+		QueueType:   body.QueueType,
+	}
 	name := q.r.PathValue("vhost")
 	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) {
 		created, err := d.PutVhost(ctx, name, info, q.user)
@@ -111,7 +115,8 @@ func (a *api) deleteVhost(q *request) {
 	err := accesscontrol.For(q.ops).DeleteVhost(q.r.Context(), name)
 	switch {
 	case errors.Is(err, broker.ErrProtected):
-		fail(q.w, http.StatusPreconditionFailed, "precondition_failed", "Refusing to delete virtual host '"+name+"' because it is protected from deletion")
+		fail(q.w, http.StatusPreconditionFailed,
+			"precondition_failed", "Refusing to delete virtual host '"+name+"' because it is protected from deletion")
 		return
 	case err != nil:
 		q.refused(err)

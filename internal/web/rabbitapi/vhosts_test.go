@@ -34,7 +34,10 @@ func TestSeenVhosts(t *testing.T) {
 		if got := as.names("/api/vhosts"); !slices.Equal(got, c.vhosts) {
 			t.Errorf("%s: vhosts %v, want %v", c.tag, got, c.vhosts)
 		}
-		for _, path := range []string{"queues/hidden", "queues/hidden/q", "queues/hidden/q/bindings", "exchanges/hidden", "bindings/hidden", "policies/hidden", "vhosts/hidden/connections"} {
+		for _, path := range []string{
+			"queues/hidden", "queues/hidden/q", "queues/hidden/q/bindings",
+			"exchanges/hidden", "bindings/hidden", "policies/hidden", "vhosts/hidden/connections",
+		} {
 			as.ok(c.inside, "GET", "/api/"+path, "")
 		}
 		as.ok(c.about, "GET", "/api/vhosts/hidden", "")
@@ -59,7 +62,8 @@ func TestProtectedVhost(t *testing.T) {
 	if body := m.ok(412, "DELETE", "/api/vhosts/v", ""); !strings.Contains(body, "protected from deletion") {
 		t.Error(body)
 	}
-	if v := get[object](m, "/api/vhosts/v"); v["protected_from_deletion"] != true || v["metadata"].(object)["protected_from_deletion"] != true {
+	v := get[object](m, "/api/vhosts/v")
+	if v["protected_from_deletion"] != true || v["metadata"].(object)["protected_from_deletion"] != true {
 		t.Errorf("shown: %v", v)
 	}
 	if p := get[[]object](m, "/api/parameters"); len(p) != 0 {

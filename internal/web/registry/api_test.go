@@ -55,7 +55,8 @@ func TestScripts(t *testing.T) {
 }
 
 func TestNoRouteIsRemoved(t *testing.T) {
-	compat.Keep(t, "../../testkit/compat/registry.txt", slices.Collect(maps.Keys(rest.Rights())), flag.Lookup("rewrite").Value.String() == "true")
+	compat.Keep(t, "../../testkit/compat/registry.txt",
+		slices.Collect(maps.Keys(rest.Rights())), flag.Lookup("rewrite").Value.String() == "true")
 }
 
 // TestRights sends every route's request as every kind of user, to both listeners.
@@ -85,7 +86,8 @@ func TestRights(t *testing.T) {
 		method, path, _ := strings.Cut(fill.Replace(pattern), " ")
 		// Check each route's required right against its HTTP method, so that a wrong row in the
 		// route table does not go unnoticed.
-		if changes := method == "PUT" || method == "DELETE" || pattern == "POST /subjects/{subject}/versions" || pattern == "POST /associations"; changes == (right == registry.RightRead) {
+		changes := method == "PUT" || method == "DELETE" || pattern == "POST /subjects/{subject}/versions" || pattern == "POST /associations"
+		if changes == (right == registry.RightRead) {
 			t.Errorf("%s has right %d", pattern, right)
 		}
 		if right == registry.RightAlter && !strings.Contains(pattern, "{subject}") {
@@ -188,7 +190,9 @@ func TestConcurrentRegistrations(t *testing.T) {
 		var all sync.WaitGroup
 		for _, field := range []string{`"int","default":0`, `"string","default":""`, `"boolean","default":true`} {
 			all.Go(func() {
-				_, _ = tenant.Register(t.Context(), name, registry.Request{Text: `{"type":"record","name":"R","fields":[{"name":"f","type":` + field + `}]}`})
+				_, _ = tenant.Register(t.Context(), name, registry.Request{
+					Text: `{"type":"record","name":"R","fields":[{"name":"f","type":` + field + `}]}`,
+				})
 			})
 		}
 		all.Wait()
@@ -201,7 +205,8 @@ func TestConcurrentRegistrations(t *testing.T) {
 func TestLargeRequestsAreRefused(t *testing.T) {
 	s := startEmpty(t)
 	for _, size := range []int{1<<20 + 1, 4<<20 + 1} {
-		if _, response := s.send("registry", "", "POST", "/subjects/a/versions", `{"schema":"`+strings.Repeat(" ", size)+`"}`); !strings.Contains(response, "42209") {
+		_, response := s.send("registry", "", "POST", "/subjects/a/versions", `{"schema":"`+strings.Repeat(" ", size)+`"}`)
+		if !strings.Contains(response, "42209") {
 			t.Errorf("%d bytes: %s", size, response)
 		}
 	}
@@ -229,7 +234,11 @@ func TestChangesAreAudited(t *testing.T) {
 		t.Errorf("a change from another site's page: %d", status)
 	}
 	s.Stop()
-	for text, want := range map[string]bool{`"POST /subjects/a/versions"`: true, `"POST /subjects/a"`: false, `"DELETE /v1/registry/subjects/a"`: true} {
+	for text, want := range map[string]bool{
+		`"POST /subjects/a/versions"`:      true,
+		`"POST /subjects/a"`:               false,
+		`"DELETE /v1/registry/subjects/a"`: true,
+	} {
 		if strings.Contains(log.String(), text) != want {
 			t.Errorf("%s is logged: %t\n%s", text, !want, log.String())
 		}

@@ -75,7 +75,8 @@ func BenchmarkVersions(b *testing.B) {
 				n = (n + 7919) % versions
 				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, fmt.Sprint("http://localhost/schemas/ids/", n+1), nil)
 				r.RemoteAddr = "127.0.0.1:1"
-				if h.ServeHTTP(w, r); w.Code != http.StatusOK {
+				h.ServeHTTP(w, r)
+				if w.Code != http.StatusOK {
 					b.Fatal(w.Body)
 				}
 			}

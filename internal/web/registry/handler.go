@@ -108,7 +108,8 @@ func writeList(w io.Writer, list iter.Seq2[schemaBody, error]) {
 	separator := ""
 	for body, err := range list {
 		_, _ = io.WriteString(w, separator)
-		if separator = ","; err != nil || writeJSON(w, body) != nil {
+		separator = ","
+		if err != nil || writeJSON(w, body) != nil {
 			return // omit the closing bracket, so the client sees that the list is incomplete
 		}
 	}
@@ -123,7 +124,8 @@ func (h *Handler) match(r *http.Request) (*call, error) {
 		segment, _ := url.PathUnescape(escaped) // EscapedPath is always valid
 		segments = append(segments, segment)
 	}
-	if c.tenantName = c.query.Get("tenant"); len(segments) >= 2 && segments[0] == "tenants" {
+	c.tenantName = c.query.Get("tenant")
+	if len(segments) >= 2 && segments[0] == "tenants" {
 		c.tenantName, segments = segments[1], segments[2:]
 	}
 	if len(segments) >= 2 && segments[0] == "contexts" {
@@ -132,7 +134,8 @@ func (h *Handler) match(r *http.Request) (*call, error) {
 	status := http.StatusNotFound
 	for i := range h.routes {
 		c.route = &h.routes[i]
-		if c.params = c.route.match(segments); c.params == nil {
+		c.params = c.route.match(segments)
+		if c.params == nil {
 			continue
 		}
 		if c.route.method == r.Method || c.route.method == http.MethodGet && r.Method == http.MethodHead {
@@ -152,7 +155,10 @@ func (c *call) admit() (err error) {
 		return &failure{codeUnauthenticated, err.Error()}
 	}
 	if c.who.Name == "" && !c.node.Trusts(c.who) {
-		return &failure{codeUnauthenticated, "the request needs a name and password, or a token: " + cmp.Or(c.who.NotLocal, "it comes from another machine")}
+		return &failure{
+			codeUnauthenticated,
+			"the request needs a name and password, or a token: " + cmp.Or(c.who.NotLocal, "it comes from another machine"),
+		}
 	}
 	b := c.node.Broker()
 	if c.route.right == registry.RightAlter { // a delayed deletion or setting could undo the client's later requests
@@ -165,7 +171,8 @@ func (c *call) admit() (err error) {
 		c.subject = c.tenant.Resolve(c.subject)
 	}
 	entry := audit.RequestOf(c.Context())
-	if entry.Who.Tenant = c.tenantName; c.subject != (subject.Name{}) {
+	entry.Who.Tenant = c.tenantName
+	if c.subject != (subject.Name{}) {
 		entry.Target = "subject " + c.subject.String()
 	}
 	right := c.route.right

@@ -95,7 +95,8 @@ func (s testServer) must(listener, method, path, body string) string {
 func (s testServer) manage(path, body string) {
 	s.t.Helper()
 	r := "Basic Z3Vlc3Q6Z3Vlc3Q=" // guest:guest
-	if status, response := s.send("http", "", "PUT", "/api"+path, body, "Authorization", r, "Content-Type", "application/json"); status/100 != 2 {
+	status, response := s.send("http", "", "PUT", "/api"+path, body, "Authorization", r, "Content-Type", "application/json")
+	if status/100 != 2 {
 		s.t.Fatalf("PUT %s: %d %s", path, status, response)
 	}
 }

@@ -57,7 +57,8 @@ func getMode(c *call) (modeBody, error) {
 		return modeBody{c.tenant.Local().Mode(c.subject)}, nil
 	}
 	return registry.Read(c.tenant, func(view *subject.Registry) (body modeBody, err error) {
-		if body.Mode = view.Subject(c.subject).Mode; body.Mode == "" {
+		body.Mode = view.Subject(c.subject).Mode
+		if body.Mode == "" {
 			err = fmt.Errorf("'%s' has %w", c.subject, registry.ErrNoMode)
 		}
 		return body, err

@@ -241,7 +241,8 @@ func checkCompatibility(c *call) (body compatibilityBody, err error) {
 		return body, err
 	}
 	messages, err := c.tenant.Check(c.Context(), c.subject, req, number)
-	if body.Compatible = len(messages) == 0; c.flag("verbose") {
+	body.Compatible = len(messages) == 0
+	if c.flag("verbose") {
 		body.Messages = append([]string{}, messages...)
 	}
 	return body, err

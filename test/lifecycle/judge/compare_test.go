@@ -75,7 +75,11 @@ func TestCompare(t *testing.T) {
 func TestOnlyItsOwnErrorExcusesARecord(t *testing.T) {
 	needDuckDB(t)
 	payments, records := []Write{{ID: 0}, {ID: 1}, {ID: 2}}, []*kgo.Record{{}, {}, {}}
-	AcknowledgeEach(payments, records, kgo.ProduceResults{{Record: records[2]}, {Record: records[1]}, {Record: records[0], Err: kgo.ErrRecordTimeout}})
+	AcknowledgeEach(payments, records, kgo.ProduceResults{
+		{Record: records[2]},
+		{Record: records[1]},
+		{Record: records[0], Err: kgo.ErrRecordTimeout},
+	})
 	var ledger Ledger
 	for _, p := range payments {
 		p.Source = "payments"

@@ -58,7 +58,8 @@ func (l *Ledger) Count(source string) (attempted, acknowledged int64) {
 	defer l.mu.Unlock()
 	for i := range l.writes {
 		if w := &l.writes[i]; w.Source == source {
-			if attempted++; w.Acknowledged {
+			attempted++
+			if w.Acknowledged {
 				acknowledged++
 			}
 		}

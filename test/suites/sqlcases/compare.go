@@ -97,7 +97,8 @@ func text(v any) []byte {
 
 // member returns the member of an object that has a name, if need be in another case.
 func member(object map[string]any, name string) (v any, found bool) {
-	if v, found = object[name]; found {
+	v, found = object[name]
+	if found {
 		return v, true
 	}
 	for key, v := range object {
@@ -202,7 +203,9 @@ func (r *run) compareSources() error {
 			return fmt.Errorf("%s has the columns %s, want %s", want.Name, got.columns(), want.Schema)
 		case valueFormat != "" && !strings.EqualFold(valueFormat, string(got.Value.Name)):
 			return fmt.Errorf("%s has the value format %s, want %s", want.Name, got.Value.Name, valueFormat)
-		case key != nil && (!strings.EqualFold(key.Format, string(got.Key.Name)) || key.WindowType != string(got.Key.Window) || key.WindowSize != got.Key.WindowSize):
+		case key != nil &&
+			(!strings.EqualFold(key.Format, string(got.Key.Name)) ||
+				key.WindowType != string(got.Key.Window) || key.WindowSize != got.Key.WindowSize):
 			return fmt.Errorf("%s has the key format %+v, want %+v", want.Name, got.Key.Spec, *key)
 		}
 	}

@@ -48,7 +48,8 @@ func Main(args []string, newBackend func() (Backend, error)) error {
 		if (failure == nil) != (reason == "") {
 			changed++
 		}
-		if delete(list.reasons, c.id); failure == nil {
+		delete(list.reasons, c.id)
+		if failure == nil {
 			passed++
 		} else {
 			list.reasons[c.id] = cmp.Or(reason, unexplained)
@@ -79,7 +80,8 @@ func selectCases(folder string, names []string) (selected []testCase, err error)
 			return nil, err
 		}
 		for _, c := range cases {
-			if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return name == file || strings.HasPrefix(c.id+"/", name+"/") }) {
+			if len(names) == 0 ||
+				slices.ContainsFunc(names, func(name string) bool { return name == file || strings.HasPrefix(c.id+"/", name+"/") }) {
 				selected = append(selected, c)
 			}
 		}

@@ -154,7 +154,8 @@ func (r *run) feed() error {
 		if i >= 0 {
 			var err error
 			topic = r.Inputs[i].Topic
-			if sent, err = r.encodeRecord(r.Inputs[i]); err == nil {
+			sent, err = r.encodeRecord(r.Inputs[i])
+			if err == nil {
 				err = r.backend.Produce(topic, sent)
 			}
 			if err != nil {

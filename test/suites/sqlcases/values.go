@@ -61,7 +61,8 @@ func (r *run) encode(side Side, subject string, raw json.RawMessage) ([]byte, er
 
 // writerSchema returns the schema that the case gives for a subject, or else one for the columns.
 func (r *run) writerSchema(side Side, subject string) (id int32, c *schema.Compiled, err error) {
-	if id = cmp.Or(r.schemaIDs[subject], side.SchemaID); id == 0 {
+	id = cmp.Or(r.schemaIDs[subject], side.SchemaID)
+	if id == 0 {
 		if id, err = r.backend.RegisterSchema("inputs-"+subject, 0, side.Schema(side.Columns)); err != nil {
 			return 0, nil, err
 		}
@@ -94,7 +95,8 @@ func (r *run) decode(side Side, data []byte, want any) (v any, err error) {
 	case side.Name == format.Protobuf || side.Name == format.ProtobufNoSR:
 		return decodeProtobuf(c, side, data)
 	case side.Name == format.Avro:
-		if data, err = c.Decode(data); err == nil {
+		data, err = c.Decode(data)
+		if err == nil {
 			err = parse(data, &v)
 		}
 		return fromAvro(side.typ(), v), err

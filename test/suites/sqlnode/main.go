@@ -86,7 +86,11 @@ func newBackend(s *server.Server, tenant string) (*backend, error) {
 
 func (b *backend) CreateTopic(name string, partitions int) error {
 	t := metadata.NewTopic{
-		Name: name, Tenant: b.tenant, Partitions: int32(partitions), Replication: -1, Config: []metadata.Config{{Name: "retention.ms", Value: "-1"}},
+		Name:        name,
+		Tenant:      b.tenant,
+		Partitions:  int32(partitions),
+		Replication: -1,
+		Config:      []metadata.Config{{Name: "retention.ms", Value: "-1"}},
 	}
 	return broker.Await(func(done func(error)) {
 		b.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
@@ -159,7 +163,10 @@ func (b *backend) Execute(statements []string, properties map[string]string) err
 func (b *backend) keepAllRecords() error {
 	var changes []metadata.AlterTopic
 	for t := range b.broker.Metadata.TopicsOf(b.tenant) {
-		changes = append(changes, metadata.AlterTopic{UUID: t.UUID, Changes: []metadata.ConfigChange{{Name: "retention.ms", Op: metadata.ConfigSet, Value: "-1"}}})
+		changes = append(changes, metadata.AlterTopic{
+			UUID:    t.UUID,
+			Changes: []metadata.ConfigChange{{Name: "retention.ms", Op: metadata.ConfigSet, Value: "-1"}},
+		})
 	}
 	return broker.Await(func(done func(error)) {
 		b.broker.Metadata.AlterTopics(nil, changes, false, func(results []metadata.TopicResult) {

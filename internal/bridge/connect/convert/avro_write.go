@@ -205,7 +205,8 @@ func (p *avroPrinter) printRecord(s *data.Schema, isEntry bool) (open bool) {
 		p.printDefault(f.Schema)
 		p.write("}")
 	}
-	if p.write("]"); isEntry {
+	p.write("]")
+	if isEntry {
 		p.text = appendMember(p.text, "connect.internal.type", "MapEntry")
 	}
 	return true
@@ -227,7 +228,8 @@ func (p *avroPrinter) printDefault(s *data.Schema) {
 		p.text = appendMember(p.text, "default", string(text))
 	case hasAvroDefault(s):
 		text, err := AppendJSON(append(p.text, `,"default":`...), data.Datum{Schema: s, Value: s.Default})
-		if p.err = cmp.Or(p.err, err); err == nil {
+		p.err = cmp.Or(p.err, err)
+		if err == nil {
 			p.text = text
 		}
 	case s.Optional:
@@ -238,7 +240,8 @@ func (p *avroPrinter) printDefault(s *data.Schema) {
 // sameFields reports whether two structs differ at most in being optional.
 func sameFields(a, b *data.Schema) bool {
 	describe := func(s *data.Schema) string {
-		text, _ := jsonStyle{}.appendSchema(nil, &data.Schema{Type: data.TypeStruct, Fields: s.Fields}, nil) // a bad default is reported when it is printed
+		// A bad default is reported when it is printed.
+		text, _ := jsonStyle{}.appendSchema(nil, &data.Schema{Type: data.TypeStruct, Fields: s.Fields}, nil)
 		return string(text)
 	}
 	return a == b || describe(a) == describe(b)

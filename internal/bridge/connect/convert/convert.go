@@ -117,7 +117,8 @@ func checked(s *data.Schema, v data.Value, defaults bool) (data.Value, error) {
 
 // checkedBinary is checked for a format that has no text for numbers, and so would have to round a long one.
 func checkedBinary(s *data.Schema, v data.Value, defaults bool) (data.Value, error) {
-	if v = v.Narrowed(); v.Digits() != "" {
+	v = v.Narrowed()
+	if v.Digits() != "" {
 		return v, errors.New("a number has more digits than a double holds: use JsonConverter, or write the number as a string")
 	}
 	return checked(s, v, defaults)

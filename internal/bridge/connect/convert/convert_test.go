@@ -96,7 +96,8 @@ func everything() data.Datum {
 	add("text", data.Schema{Type: data.TypeString}, data.String("a\"\n\x01é😀"))
 	add("none", data.Schema{Type: data.TypeString, Optional: true}, data.Value{})
 	add("bytes", data.Schema{Type: data.TypeBytes, Default: data.Bytes([]byte{0xff})}, data.Bytes([]byte{0, 0xfe}))
-	add("price", data.Schema{Type: data.TypeBytes, Name: data.DecimalName, Parameters: decimalParameters("2", "9")}, data.Bytes(data.AppendUnscaled(nil, big.NewInt(-5))))
+	add("price", data.Schema{Type: data.TypeBytes, Name: data.DecimalName, Parameters: decimalParameters("2", "9")},
+		data.Bytes(data.AppendUnscaled(nil, big.NewInt(-5))))
 	add("day", data.Schema{Type: data.TypeInt32, Name: data.DateName}, data.Int(-1))
 	add("time", data.Schema{Type: data.TypeInt32, Name: data.TimeName}, data.Int(45_296_789))
 	add("at", data.Schema{Type: data.TypeInt64, Name: data.TimestampName}, data.Int(-1500))
@@ -108,7 +109,13 @@ func everything() data.Datum {
 	return data.Datum{Schema: s, Value: data.Struct(values)}
 }
 
-var schemaConverters = [][]string{{"Json"}, {"Avro"}, {"JsonSchema"}, {"JsonSchema", "decimal.format=NUMERIC"}, {"Protobuf", "optional.for.nullables=true"}}
+var schemaConverters = [][]string{
+	{"Json"},
+	{"Avro"},
+	{"JsonSchema"},
+	{"JsonSchema", "decimal.format=NUMERIC"},
+	{"Protobuf", "optional.for.nullables=true"},
+}
 
 func TestEveryTypeSurvives(t *testing.T) {
 	in := everything()
@@ -144,10 +151,14 @@ func TestNullCollectionsInProtobuf(t *testing.T) {
 	within := func(name, field string, s *data.Schema) *data.Schema {
 		return &data.Schema{Type: data.TypeStruct, Name: name, Fields: []data.Field{{Name: field, Schema: s}}}
 	}
-	for _, collection := range []*data.Schema{{Type: data.TypeArray, Element: text, Optional: true}, {Type: data.TypeMap, Key: text, Element: text, Optional: true}} {
+	for _, collection := range []*data.Schema{
+		{Type: data.TypeArray, Element: text, Optional: true},
+		{Type: data.TypeMap, Key: text, Element: text, Optional: true},
+	} {
 		row, strict := within("t.Value", "tags", collection), newConverter(t, new(fakeRegistry), "Protobuf")
 		event := data.Datum{Schema: within("t.Envelope", "after", row), Value: one(one(data.Value{}))}
-		if _, err := strict.Encode(t.Context(), nil, "topic", event); !errors.Is(err, errNullCollection) || !strings.Contains(err.Error(), `"tags"`) {
+		_, err := strict.Encode(t.Context(), nil, "topic", event)
+		if !errors.Is(err, errNullCollection) || !strings.Contains(err.Error(), `"tags"`) {
 			t.Errorf("a null %s gives %v", collection.Type, err)
 		}
 		encode(t, strict, data.Datum{Schema: within("t.Envelope", "before", row), Value: event.Value})
@@ -181,8 +192,12 @@ func TestAnotherLibraryReadsOurAvro(t *testing.T) {
 func TestBytesAreConnects(t *testing.T) {
 	id := &data.Schema{Type: data.TypeInt32, Default: data.Int(0)}
 	key := data.Datum{
-		Schema: &data.Schema{Type: data.TypeStruct, Name: "a.Key", Fields: []data.Field{{Name: "id", Schema: id}, {Name: "x", Schema: optionalString}}},
-		Value:  data.Struct([]data.Value{data.Int(1), {}}),
+		Schema: &data.Schema{
+			Type:   data.TypeStruct,
+			Name:   "a.Key",
+			Fields: []data.Field{{Name: "id", Schema: id}, {Name: "x", Schema: optionalString}},
+		},
+		Value: data.Struct([]data.Value{data.Int(1), {}}),
 	}
 	floats := data.Datum{Value: data.Array([]data.Value{data.Float(1), data.Float(1e7), data.Float(-1.5e-4), data.Float(math.NaN())})}
 	for _, c := range []struct {
@@ -208,11 +223,19 @@ func TestReadingJSON(t *testing.T) {
 	const decimal = `{"schema":{"type":"bytes","name":"` + data.DecimalName + `","parameters":{"scale":"2"}},"payload":`
 	c := newConverter(t, nil, "Json")
 	for text, want := range map[string]string{
-		row + `{"z":[1],"a":1}}`: `{"a":1,"b":null}`, row + `{"a":128}}`: `field "a": the value is not of the type int8`,
-		row + `{}}`: `field "a": ` + errNull.Error(), row + `{"a":1}} x`: "not valid JSON", row + `{"a":1,}}`: "not valid JSON",
-		decimal + `1.5e1}`: "15.00", decimal + `0.001}`: "more than 2 digits after the point", decimal + `1e999999999}`: "more than 1000 digits",
-		`{"a":1}`: "schemas.enable", `[1]`: "schemas.enable", `{"payload":{"k":["\u00e9",2.5,null]},"schema":null}`: `{"k":["é",2.5,null]}`,
-		`{"schema":{"type":"list"},"payload":1}`: `"type" is missing or unknown`, `{"schema":null,"payload":` + strings.Repeat("[", 200): "nested more than",
+		row + `{"z":[1],"a":1}}`: `{"a":1,"b":null}`,
+		row + `{"a":128}}`:       `field "a": the value is not of the type int8`,
+		row + `{}}`:              `field "a": ` + errNull.Error(),
+		row + `{"a":1}} x`:       "not valid JSON",
+		row + `{"a":1,}}`:        "not valid JSON",
+		decimal + `1.5e1}`:       "15.00",
+		decimal + `0.001}`:       "more than 2 digits after the point",
+		decimal + `1e999999999}`: "more than 1000 digits",
+		`{"a":1}`:                "schemas.enable",
+		`[1]`:                    "schemas.enable",
+		`{"payload":{"k":["\u00e9",2.5,null]},"schema":null}`:  `{"k":["é",2.5,null]}`,
+		`{"schema":{"type":"list"},"payload":1}`:               `"type" is missing or unknown`,
+		`{"schema":null,"payload":` + strings.Repeat("[", 200): "nested more than",
 	} {
 		d, err := decode(c, []byte(text))
 		got := plain(d)
@@ -272,7 +295,8 @@ func TestInvalidNames(t *testing.T) {
 	}
 	for _, name := range []string{"Avro", "Protobuf"} {
 		r := new(fakeRegistry)
-		if _, err := newConverter(t, r, name).Encode(t.Context(), nil, "t", d); err == nil || !strings.Contains(err.Error(), "scrub.invalid.names") {
+		_, err := newConverter(t, r, name).Encode(t.Context(), nil, "t", d)
+		if err == nil || !strings.Contains(err.Error(), "scrub.invalid.names") {
 			t.Errorf("%s: %v", name, err)
 		}
 		encode(t, newConverter(t, r, name, "scrub.invalid.names=true", "value.subject.name.strategy="+strategyPackage+"RecordNameStrategy"), d)
@@ -322,7 +346,8 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 		t.Errorf("as doubles: %s, %v", got, err)
 	}
 	for _, name := range []string{"Avro", "Protobuf"} {
-		if _, err := newConverter(t, new(fakeRegistry), name).Encode(t.Context(), nil, "topic", d); err == nil || !strings.Contains(err.Error(), "more digits than a double") {
+		_, err := newConverter(t, new(fakeRegistry), name).Encode(t.Context(), nil, "topic", d)
+		if err == nil || !strings.Contains(err.Error(), "more digits than a double") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -31,7 +31,12 @@ func jsonClass() *Class {
 }
 
 func decimalFormatSetting() plugin.Setting {
-	return plugin.Setting{Name: "decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Doc: "How decimals are written. Both forms are read."}
+	return plugin.Setting{
+		Name:    "decimal.format",
+		Default: "BASE64",
+		Values:  []string{"BASE64", "NUMERIC"},
+		Doc:     "How decimals are written. Both forms are read.",
+	}
 }
 
 type jsonConverter struct {
@@ -96,7 +101,8 @@ func (c *jsonConverter) Decode(_ string, raw []byte, _ record.Headers, arena *da
 			}
 			hasSchema = true
 		case "payload":
-			if pos = jsonscan.Value(raw, start, 0); pos >= 0 {
+			pos = jsonscan.Value(raw, start, 0)
+			if pos >= 0 {
 				payload = raw[start:pos]
 			}
 		default:
@@ -132,7 +138,8 @@ func (c *jsonConverter) readSchema(raw []byte, pos int) (*data.Schema, int, erro
 		if err != nil {
 			return nil, end, fmt.Errorf("the record's schema: %w", err)
 		}
-		if c.readBytes += len(text); c.readBytes > cachedTextBytes {
+		c.readBytes += len(text)
+		if c.readBytes > cachedTextBytes {
 			c.read, c.readBytes = nil, len(text)
 		}
 		remember(&c.read, string(text), s)
@@ -160,7 +167,8 @@ func schemaOfJSON(tree data.Datum) (s *data.Schema, err error) {
 	case data.TypeArray:
 		s.Element, err = schemaOfJSON(at("items"))
 	case data.TypeMap:
-		if s.Key, err = schemaOfJSON(at("keys")); err == nil {
+		s.Key, err = schemaOfJSON(at("keys"))
+		if err == nil {
 			s.Element, err = schemaOfJSON(at("values"))
 		}
 	case data.TypeStruct:

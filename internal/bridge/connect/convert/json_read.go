@@ -58,26 +58,31 @@ func (p *jsonParser) parse(text []byte, s *data.Schema, arena *data.Arena) (data
 
 // checkEnd returns an error unless only white space follows pos.
 func checkEnd(text []byte, pos int) error {
-	if _, pos = jsonscan.Peek(text, pos); pos != len(text) {
+	_, pos = jsonscan.Peek(text, pos)
+	if pos != len(text) {
 		return jsonscan.ErrorAt(pos)
 	}
 	return nil
 }
 
 func (p *jsonParser) value(s *data.Schema, depth int) (v data.Value, err error) {
-	if p.values++; p.values > maxValues {
+	p.values++
+	if p.values > maxValues {
 		return v, errTooManyValues
 	}
 	first, start := jsonscan.Peek(p.text, p.pos)
-	switch p.pos = start; {
+	p.pos = start
+	switch {
 	case first == '"':
 		var escaped bool
-		if p.pos, escaped = jsonscan.String(p.text, start); p.pos < 0 {
+		p.pos, escaped = jsonscan.String(p.text, start)
+		if p.pos < 0 {
 			return v, jsonscan.ErrSyntax
 		}
 		return p.ofString(s, p.unescape(p.text[start+1:p.pos-1], escaped))
 	case first != '{' && first != '[':
-		if p.pos = jsonscan.Value(p.text, start, depth); p.pos < 0 {
+		p.pos = jsonscan.Value(p.text, start, depth)
+		if p.pos < 0 {
 			return v, jsonscan.ErrSyntax
 		}
 		return p.ofWord(s, data.StringOf(p.text[start:p.pos]).Text())
@@ -176,14 +181,16 @@ func (p *jsonParser) ofDecimal(word string, scale int) (v data.Value, _ error) {
 func (p *jsonParser) name() ([]byte, error) {
 	start := p.pos
 	end, nameEnd, escaped := jsonscan.Key(p.text, start)
-	if p.pos = end; end < 0 {
+	p.pos = end
+	if end < 0 {
 		return nil, jsonscan.ErrSyntax
 	}
 	return p.unescape(p.text[start+1:nameEnd], escaped), nil
 }
 
 func (p *jsonParser) readStruct(s *data.Schema, depth int) (v data.Value, err error) {
-	if p.values += len(s.Fields); p.values > maxValues {
+	p.values += len(s.Fields)
+	if p.values > maxValues {
 		return v, errTooManyValues
 	}
 	fields, next := p.arena.Values(len(s.Fields)), 0
@@ -203,7 +210,8 @@ func (p *jsonParser) readStruct(s *data.Schema, depth int) (v data.Value, err er
 		} else if fields[i], err = p.value(s.Fields[i].Schema, depth); err != nil {
 			err = inField(s.Fields[i].Name, err)
 		}
-		if next = i + 1; err != nil {
+		next = i + 1
+		if err != nil {
 			return v, err
 		}
 	}

@@ -12,7 +12,11 @@ import (
 type jsonSchema struct{ jsonStyle }
 
 func jsonSchemaFormat(config *plugin.Config) format {
-	return jsonSchema{jsonStyle{numericDecimals: config.String("decimal.format") == "NUMERIC", defaults: writeOptionsOf(config).defaults, entryObjects: true}}
+	return jsonSchema{jsonStyle{
+		numericDecimals: config.String("decimal.format") == "NUMERIC",
+		defaults:        writeOptionsOf(config).defaults,
+		entryObjects:    true,
+	}}
 }
 
 // reader gives values no schema if the registered one leaves a type open or is recursive.

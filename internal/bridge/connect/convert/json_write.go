@@ -113,7 +113,8 @@ func (j jsonStyle) appendMap(dst []byte, s *data.Schema, entries []data.Value) (
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, err = j.append(append(dst, before...), key, entries[i]); err == nil {
+		dst, err = j.append(append(dst, before...), key, entries[i])
+		if err == nil {
 			dst, err = j.append(append(dst, between...), value, entries[i+1])
 		}
 		if err != nil {
@@ -132,7 +133,8 @@ func appendString(dst, text []byte) []byte {
 	dst = append(dst, '"')
 	for {
 		end := jsonscan.PlainEnd(text, 0)
-		if dst = append(dst, text[:end]...); end == len(text) {
+		dst = append(dst, text[:end]...)
+		if end == len(text) {
 			return append(dst, '"')
 		}
 		dst, text = jsonscan.AppendEscape(dst, text[end]), text[end+1:]
@@ -155,7 +157,8 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 	}
 	var buffer [32]byte
 	digits, exponent, scientific := bytes.Cut(strconv.AppendFloat(buffer[:0], f, format, -1, bits), []byte("E"))
-	if dst = append(dst, digits...); bytes.IndexByte(digits, '.') < 0 {
+	dst = append(dst, digits...)
+	if bytes.IndexByte(digits, '.') < 0 {
 		dst = append(dst, ".0"...)
 	}
 	if scientific {

@@ -52,7 +52,9 @@ type address struct {
 }
 
 func addressOf(c *plugin.Config) address {
-	return address{c.List(RegistryURLName), c.String(userInfoName), c.String("bearer.auth.token"), c.String(truststoreName), c.String("proxy.url")}
+	return address{
+		c.List(RegistryURLName), c.String(userInfoName), c.String("bearer.auth.token"), c.String(truststoreName), c.String("proxy.url"),
+	}
 }
 
 // outside is a Registry that is reached through the REST API of Confluent's. It follows no redirect, and keeps
@@ -91,7 +93,10 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s answers %d %s, with the code %d", r.host, r.status, http.StatusText(r.status), r.Code), ", with the code 0")
+	return strings.TrimSuffix(
+		fmt.Sprintf("%s answers %d %s, with the code %d", r.host, r.status, http.StatusText(r.status), r.Code),
+		", with the code 0",
+	)
 }
 
 // call sends a request to each URL until one works, and decodes the answer. With a body, it is a POST.
@@ -134,7 +139,11 @@ func (o *outside) callAt(ctx context.Context, target string, body, result any) e
 	defer response.Body.Close()
 	answer := json.NewDecoder(io.LimitReader(response.Body, maxAnswerBytes))
 	if response.StatusCode != http.StatusOK {
-		r := &refusal{host: request.URL.Host, status: response.StatusCode, fromPolylog: response.Header.Get("WWW-Authenticate") == `Basic realm="Polylog"`}
+		r := &refusal{
+			host:        request.URL.Host,
+			status:      response.StatusCode,
+			fromPolylog: response.Header.Get("WWW-Authenticate") == `Basic realm="Polylog"`,
+		}
 		_ = answer.Decode(r) // the status is enough
 		return r
 	}
@@ -158,7 +167,8 @@ func Probe(ctx context.Context, config *plugin.Config, host *plugin.Host, cluste
 	if _, answered := errors.AsType[*refusal](err); answered { // the registry may be old, or allow only some requests
 		err = o.call(ctx, "/subjects?limit=1", nil, &list)
 	}
-	if r, ok := errors.AsType[*refusal](err); ok && !r.fromPolylog && (r.status == http.StatusUnauthorized || r.status == http.StatusForbidden) {
+	r, ok := errors.AsType[*refusal](err)
+	if ok && !r.fromPolylog && (r.status == http.StatusUnauthorized || r.status == http.StatusForbidden) {
 		return fmt.Errorf("%w: %w", ErrLogin, err)
 	} else if err != nil {
 		return err
@@ -176,7 +186,8 @@ func Probe(ctx context.Context, config *plugin.Config, host *plugin.Host, cluste
 // registryError returns an error of a request as Registry specifies it. No record is at fault, so none is skipped.
 func registryError(err error) error {
 	r, answered := errors.AsType[*refusal](err)
-	if err = fmt.Errorf("the outside schema registry: %w", err); errors.Is(err, egress.ErrRefused) ||
+	err = fmt.Errorf("the outside schema registry: %w", err)
+	if errors.Is(err, egress.ErrRefused) ||
 		answered && (r.status == http.StatusUnprocessableEntity || r.Code/100 == http.StatusNotFound) {
 		return Fatal{err}
 	}

@@ -20,14 +20,20 @@ var optionalString, optionalBytes = optional(data.TypeString), optional(data.Typ
 // plainClass returns the class of a converter that has no state.
 func plainClass(name, doc string, c Converter, settings ...plugin.Setting) *Class {
 	return &Class{
-		Names: []string{name}, Doc: doc, Settings: append(settings, ignoredSchemasSetting(), plugin.Setting{Name: RegistryURLName, Support: plugin.Ignored}),
-		New: func(*plugin.Config, Side) Converter { return c },
+		Names:    []string{name},
+		Doc:      doc,
+		Settings: append(settings, ignoredSchemasSetting(), plugin.Setting{Name: RegistryURLName, Support: plugin.Ignored}),
+		New:      func(*plugin.Config, Side) Converter { return c },
 	}
 }
 
 // ignoredSchemasSetting is a setting of the JSON converter that many files also give to the others.
 func ignoredSchemasSetting() plugin.Setting {
-	return plugin.Setting{Name: "schemas.enable", Support: plugin.Ignored, Doc: "Only JsonConverter has this setting, and the connector uses another converter."}
+	return plugin.Setting{
+		Name:    "schemas.enable",
+		Support: plugin.Ignored,
+		Doc:     "Only JsonConverter has this setting, and the connector uses another converter.",
+	}
 }
 
 type stringConverter struct{}

@@ -33,7 +33,8 @@ func (*protobuf) reader(c *schema.Compiled) (reader, error) {
 		if err != nil {
 			return d, err
 		}
-		if d.Schema = schemas[descriptor.FullName()]; d.Schema == nil {
+		d.Schema = schemas[descriptor.FullName()]
+		if d.Schema == nil {
 			if d.Schema, err = new(protoMapper).ofMessage(descriptor); err != nil {
 				return d, fmt.Errorf("the message %s: %w", descriptor.FullName(), err)
 			}
@@ -94,7 +95,12 @@ func (m *protoMapper) ofItem(f protoreflect.FieldDescriptor) (*data.Schema, erro
 	}
 	switch file := message.ParentFile().Path(); string(message.FullName()) {
 	case wellKnownTypes[data.DecimalName].message:
-		return &data.Schema{Type: data.TypeBytes, Name: data.DecimalName, Version: 1, Parameters: decimalParameters(parameters["scale"], parameters["precision"])}, nil
+		return &data.Schema{
+			Type:       data.TypeBytes,
+			Name:       data.DecimalName,
+			Version:    1,
+			Parameters: decimalParameters(parameters["scale"], parameters["precision"]),
+		}, nil
 	case wellKnownTypes[data.DateName].message:
 		return &data.Schema{Type: data.TypeInt32, Name: data.DateName, Version: 1}, nil
 	case wellKnownTypes[data.TimeName].message:
@@ -123,7 +129,8 @@ type protoReader struct {
 }
 
 func (r *protoReader) take(n int) []data.Value {
-	if r.values += n; r.values > maxValues {
+	r.values += n
+	if r.values > maxValues {
 		r.err = errTooManyValues
 		return nil
 	}

@@ -44,7 +44,8 @@ var errNullCollection = errors.New("it is null, which Protobuf cannot tell from 
 // hasNoRealNulls reports whether a null in a field of a struct need not be a null of the data. In the old row of
 // a change event it also stands for a column that was not sent, and a transaction's start has no tables yet.
 func hasNoRealNulls(s *data.Schema, field string) bool {
-	return field == "before" && strings.HasSuffix(s.Name, ".Envelope") || field == "data_collections" && strings.HasSuffix(s.Name, ".TransactionMetadataValue")
+	return field == "before" && strings.HasSuffix(s.Name, ".Envelope") ||
+		field == "data_collections" && strings.HasSuffix(s.Name, ".TransactionMetadataValue")
 }
 
 // wellKnown is the message that stands for a logical type, and its file.

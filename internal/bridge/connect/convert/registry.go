@@ -29,7 +29,11 @@ type reader func(payload []byte, arena *data.Arena) (data.Datum, error)
 const strategyPackage = "io.confluent.kafka.serializers.subject."
 
 func registryClass(name, title string, newFormat func(*plugin.Config) format, own ...plugin.Setting) *Class {
-	strategies := []string{strategyPackage + "TopicNameStrategy", strategyPackage + "RecordNameStrategy", strategyPackage + "TopicRecordNameStrategy"}
+	strategies := []string{
+		strategyPackage + "TopicNameStrategy",
+		strategyPackage + "RecordNameStrategy",
+		strategyPackage + "TopicRecordNameStrategy",
+	}
 	settings := slices.Concat(outsideSettings(), []plugin.Setting{
 		{Name: "auto.register.schemas", Type: plugin.Boolean, Default: "true", Doc: "A source registers its schemas. Otherwise they must exist."},
 		{Name: "key.subject.name.strategy", Default: strategies[0], Values: strategies, Doc: "Names the subjects of keys."},
@@ -49,7 +53,13 @@ func registryClass(name, title string, newFormat func(*plugin.Config) format, ow
 	return &Class{
 		Names: []string{name}, Doc: title + ", with the schema in a registry.", Settings: settings,
 		New: func(config *plugin.Config, side Side) Converter {
-			c := &registryConverter{Side: side, title: title, format: newFormat(config), register: config.Bool("auto.register.schemas"), part: "value"}
+			c := &registryConverter{
+				Side:     side,
+				title:    title,
+				format:   newFormat(config),
+				register: config.Bool("auto.register.schemas"),
+				part:     "value",
+			}
 			if address := addressOf(config); side.Outside != nil {
 				c.Registry = address.open(side.Outside)
 			}
@@ -98,7 +108,8 @@ type topicRef struct {
 
 func (c *registryConverter) Encode(ctx context.Context, dst []byte, topic string, d data.Datum) (_ []byte, err error) {
 	if d.Schema == nil {
-		if d.Schema = scalarSchemas[d.Value.Kind()]; d.Schema == nil {
+		d.Schema = scalarSchemas[d.Value.Kind()]
+		if d.Schema == nil {
 			return nil, fmt.Errorf("%s needs a schema, and the %s has none: use JsonConverter", c.title, c.part)
 		}
 	}

@@ -28,7 +28,8 @@ type nesting[T comparable] struct {
 // enter must be followed by leave, also after an error.
 func (n *nesting[T]) enter(t T) error {
 	recursive := slices.Contains(n.open, t)
-	if n.open, n.types = append(n.open, t), n.types+1; recursive {
+	n.open, n.types = append(n.open, t), n.types+1
+	if recursive {
 		return errRecursive
 	}
 	if n.types > maxTypes {
@@ -80,7 +81,8 @@ func (m *shapeMapper) schemaOf(shape *schema.Shape) (s *data.Schema, err error) 
 	switch {
 	case isEntryList(shape):
 		var entry *data.Schema
-		if entry, err = m.schemaOf(shape.Element); err == nil {
+		entry, err = m.schemaOf(shape.Element)
+		if err == nil {
 			s.Type, s.Key, s.Element = data.TypeMap, entry.Fields[0].Schema, entry.Fields[1].Schema
 		}
 	case s.Type == data.TypeMap:
@@ -131,7 +133,8 @@ func (m *shapeMapper) fieldsOf(shape *schema.Shape) (fields []data.Field, _ erro
 		if err != nil {
 			return nil, inField(f.Name, err)
 		}
-		if s.Optional = s.Optional || m.json && !shape.Connect.Indexed; f.HasDefault {
+		s.Optional = s.Optional || m.json && !shape.Connect.Indexed
+		if f.HasDefault {
 			// A default that cannot be read counts as none.
 			if d, err := new(avroReader).decode(f.Default, f.Shape, s, new(data.Arena)); err == nil {
 				s.Default = d.Value

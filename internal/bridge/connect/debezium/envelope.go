@@ -42,7 +42,8 @@ func (c *schemaCache[K, V]) get(key K, derive func() (V, error)) (value V, err e
 	if found {
 		return value, nil
 	}
-	if value, err = derive(); err == nil {
+	value, err = derive()
+	if err == nil {
 		if *c == nil || len(*c) >= maxEntries {
 			*c = schemaCache[K, V]{}
 		}

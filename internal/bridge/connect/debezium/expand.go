@@ -56,7 +56,8 @@ func (e *expander) widen(s *data.Schema, v data.Value, name string) (_ *data.Sch
 	items := v.Items()
 	if t == data.TypeArray {
 		for _, item := range items {
-			if s.Element, ok = e.widen(s.Element, item, name); !ok {
+			s.Element, ok = e.widen(s.Element, item, name)
+			if !ok {
 				return nil, false
 			}
 		}

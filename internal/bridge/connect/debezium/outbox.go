@@ -60,12 +60,17 @@ var numberedGroup = regexp.MustCompile(`\$(\d)`)
 
 func newOutbox(config *plugin.Config) (plugin.Transform, error) {
 	o := &outbox{
-		id: config.String("table.field.event.id"), key: config.String("table.field.event.key"), payload: config.String("table.field.event.payload"),
-		timestamp: config.String("table.field.event.timestamp"), routeBy: config.String("route.by.field"),
+		id:        config.String("table.field.event.id"),
+		key:       config.String("table.field.event.key"),
+		payload:   config.String("table.field.event.payload"),
+		timestamp: config.String("table.field.event.timestamp"),
+		routeBy:   config.String("route.by.field"),
 		// In Java, $1x is group 1 and an x.
 		topicTemplate:  numberedGroup.ReplaceAllString(config.String("route.topic.replacement"), "$${$1}"),
-		ignoresMissing: config.String("table.field.additional.missing") == "ignore", expands: config.Bool("table.expand.json.payload"),
-		failsOnUpdate: config.String("table.op.invalid.behavior") == "fatal", tombstones: config.Bool("route.tombstone.on.empty.payload"),
+		ignoresMissing: config.String("table.field.additional.missing") == "ignore",
+		expands:        config.Bool("table.expand.json.payload"),
+		failsOnUpdate:  config.String("table.op.invalid.behavior") == "fatal",
+		tombstones:     config.Bool("route.tombstone.on.empty.payload"),
 	}
 	o.expander.keepsNulls = o.expands && config.String("table.json.payload.null.behavior") != "ignore"
 	var err error
@@ -75,8 +80,10 @@ func newOutbox(config *plugin.Config) (plugin.Transform, error) {
 	for _, item := range config.List("table.fields.additional.placement") {
 		column, rest, _ := strings.Cut(item, ":")
 		place, name, _ := strings.Cut(rest, ":")
-		if place = strings.ToLower(place); place != "header" && place != "envelope" && place != "partition" {
-			return nil, plugin.Invalid("table.fields.additional.placement", "each item must have the form COLUMN:header, COLUMN:envelope or COLUMN:partition, and may add :NAME")
+		place = strings.ToLower(place)
+		if place != "header" && place != "envelope" && place != "partition" {
+			return nil, plugin.Invalid("table.fields.additional.placement",
+				"each item must have the form COLUMN:header, COLUMN:envelope or COLUMN:partition, and may add :NAME")
 		}
 		if name == "" {
 			name = column
@@ -119,7 +126,8 @@ func (o *outbox) Apply(r *plugin.Record, arena *data.Arena) (keep bool, err erro
 	if route == "" {
 		return false, fmt.Errorf("the column %q, which chooses the topic, must have text", o.routeBy)
 	}
-	if r.Topic = route; o.topicPattern.MatchString(route) {
+	r.Topic = route
+	if o.topicPattern.MatchString(route) {
 		r.Topic = o.topicPattern.ReplaceAllString(route, o.topicTemplate)
 	}
 	isEmpty := payload.Value.IsNull() || payload.Value.Kind() == data.KindString && payload.Value.Text() == ""

@@ -70,7 +70,8 @@ func (p *replacement) parse(config *plugin.Config, prefix string) (err error) {
 	case text == "":
 		return plugin.Invalid(prefix+"replacement", "is required with %sregex", prefix)
 	}
-	if p.pattern, err = plugin.Pattern(prefix+"regex", expression); err == nil {
+	p.pattern, err = plugin.Pattern(prefix+"regex", expression)
+	if err == nil {
 		p.template, err = transform.Template(p.pattern, prefix+"replacement", text)
 	}
 	return err
@@ -94,8 +95,11 @@ func (t *router) Apply(r *plugin.Record, arena *data.Arena) (_ bool, err error) 
 	if to.topic == "" {
 		return true, nil
 	}
-	if r.Topic = to.topic; r.Value.Schema != nil && strings.HasSuffix(r.Value.Schema.Name, ".Envelope") {
-		r.Value.Schema, _ = t.schemas.get(routedSchema{to.topic, r.Value.Schema, false}, func() (*data.Schema, error) { return t.envelopeSchema(r.Value.Schema, to.topic), nil })
+	r.Topic = to.topic
+	if r.Value.Schema != nil && strings.HasSuffix(r.Value.Schema.Name, ".Envelope") {
+		r.Value.Schema, _ = t.schemas.get(routedSchema{to.topic, r.Value.Schema, false}, func() (*data.Schema, error) {
+			return t.envelopeSchema(r.Value.Schema, to.topic), nil
+		})
 	}
 	if !r.Key.Value.IsNull() {
 		r.Key, err = t.key(r.Key, to, arena)
@@ -112,7 +116,9 @@ func (t *router) key(key data.Datum, to route, arena *data.Arena) (data.Datum, e
 	case t.keyField != "" && (taken || !isStruct && (key.Schema != nil || key.Value.Kind() != data.KindMap)):
 		return key, errors.New("the key must be a struct that lacks key.field.name: change that, or set key.enforce.uniqueness to false")
 	case !isStruct:
-		return data.Datum{Value: data.Map(append(append(arena.Values(len(old) + 2)[:0], old...), data.String(t.keyField), data.String(to.identifier)))}, nil
+		return data.Datum{
+			Value: data.Map(append(append(arena.Values(len(old) + 2)[:0], old...), data.String(t.keyField), data.String(to.identifier))),
+		}, nil
 	case t.keyField != "":
 		key.Value = data.Struct(append(append(arena.Values(len(old) + 1)[:0], old...), data.String(to.identifier)))
 	}
@@ -141,7 +147,8 @@ var notInAvroName = regexp.MustCompile(`[^\w.]|^\d`)
 // renamed returns a copy of a struct's schema, whose fields may be changed.
 func (t *router) renamed(old *data.Schema, name string) *data.Schema {
 	s := *old
-	if s.Name, s.Fields = name, slices.Clone(old.Fields); t.avro {
+	s.Name, s.Fields = name, slices.Clone(old.Fields)
+	if t.avro {
 		s.Name = notInAvroName.ReplaceAllStringFunc(name, func(c string) string { return "_" + strings.Map(keepDigit, c) })
 	}
 	return &s

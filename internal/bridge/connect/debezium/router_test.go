@@ -12,7 +12,11 @@ func TestRouter(t *testing.T) {
 	row := &data.Schema{Type: data.TypeStruct, Name: "old", Fields: []data.Field{{Name: "id", Schema: &data.Schema{Type: data.TypeInt32}}}}
 	envelope := &data.Schema{Type: data.TypeStruct, Name: "old.Envelope", Fields: []data.Field{{Name: "after", Schema: row}}}
 	config, _ := plugin.Parse(routerClass.Settings, map[string]string{
-		"topic.regex": `(.*)_\d`, "topic.replacement": "$1-all", "key.field.name": "shard", "key.field.regex": `.*_(\d)`, "key.field.replacement": "$1",
+		"topic.regex":                 `(.*)_\d`,
+		"topic.replacement":           "$1-all",
+		"key.field.name":              "shard",
+		"key.field.regex":             `.*_(\d)`,
+		"key.field.replacement":       "$1",
 		"schema.name.adjustment.mode": "avro",
 	})
 	router, err := routerClass.New(config)
@@ -25,10 +29,15 @@ func TestRouter(t *testing.T) {
 		"db.t":   `db.t old old.Envelope old {"id":7}`,
 	} {
 		key := data.Struct([]data.Value{data.Int(7)})
-		r := plugin.Record{Topic: topic, Key: data.Datum{Schema: row, Value: key}, Value: data.Datum{Schema: envelope, Value: data.Struct([]data.Value{key})}}
+		r := plugin.Record{
+			Topic: topic,
+			Key:   data.Datum{Schema: row, Value: key},
+			Value: data.Datum{Schema: envelope, Value: data.Struct([]data.Value{key})},
+		}
 		_, err := router.Apply(&r, new(data.Arena))
 		text, _ := convert.AppendJSON(nil, r.Key)
-		if got := r.Topic + " " + r.Key.Schema.Name + " " + r.Value.Schema.Name + " " + r.Value.Schema.Fields[0].Schema.Name + " " + string(text); got != want || err != nil {
+		got := r.Topic + " " + r.Key.Schema.Name + " " + r.Value.Schema.Name + " " + r.Value.Schema.Fields[0].Schema.Name + " " + string(text)
+		if got != want || err != nil {
 			t.Errorf("%s: got %s, %v", topic, got, err)
 		}
 	}

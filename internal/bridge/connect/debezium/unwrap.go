@@ -18,8 +18,10 @@ var unwrapClass = &plugin.TransformClass{
 	Doc:   "Replaces a change event by its new row.",
 	Settings: []plugin.Setting{
 		{
-			Name: deleteMode, Default: "tombstone", Values: []string{"tombstone", "delete-to-tombstone", "drop", "rewrite", "rewrite-with-tombstone"},
-			Doc: "A delete becomes a tombstone, is dropped, or is rewritten as the old row with `__deleted`. Only the last mode keeps the tombstone that follows it.",
+			Name:    deleteMode,
+			Default: "tombstone",
+			Values:  []string{"tombstone", "delete-to-tombstone", "drop", "rewrite", "rewrite-with-tombstone"},
+			Doc:     "A delete becomes a tombstone, is dropped, or is rewritten as the old row with `__deleted`. Only the last mode keeps the tombstone that follows it.",
 		},
 		{Name: "add.fields", Type: plugin.List, Doc: "Fields of the event to add to the row, such as `op`, `table` or `source.ts_ms:time`."},
 		{Name: "add.fields.prefix", Doc: "The start of their names, `__` unless it is given."},
@@ -192,7 +194,8 @@ func (u *unwrap) shapeOf(event data.Datum, row *data.Schema) (*unwrapped, error)
 	}
 	for _, a := range u.fields {
 		if s := a.in(event).Schema; s != nil {
-			if s = withOptional(s, true); a.parent == "before" || a.parent == "after" {
+			s = withOptional(s, true)
+			if a.parent == "before" || a.parent == "after" {
 				s.Default = data.Value{} // null means that the event has no such row
 			}
 			fields, shape.added = append(fields, data.Field{Name: a.name, Schema: s}), append(shape.added, a)

@@ -145,7 +145,8 @@ func appendCells(dst []byte, cells []Cell) []byte {
 // Decode replaces the record, and reuses the memory of Old and New. The cells point into b.
 func (r *Record) Decode(b []byte) error {
 	in := codec.NewReader(b)
-	switch r.Kind = Kind(in.Byte()); r.Kind {
+	r.Kind = Kind(in.Byte())
+	switch r.Kind {
 	case Begin:
 		r.Revision, r.Table = in.Uvarint(math.MaxUint64), new(Table)
 		if err := json.Unmarshal(in.Bytes(len(b)), r.Table); err != nil {

@@ -105,7 +105,9 @@ func (c *client) do(ctx context.Context, timeout time.Duration, build func(conte
 	limited, cancel := c.scheduler.WithTimeout(ctx, timeout)
 	defer cancel()
 	var connected atomic.Bool
-	request := build(httptrace.WithClientTrace(limited, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}))
+	request := build(httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	}))
 	response, err := c.transport.RoundTrip(request)
 	if err != nil {
 		return failure(request.URL.Host, err, connected.Load() && ctx.Err() == nil, timeout)
@@ -146,7 +148,8 @@ func outcomeOf(status int) outcome {
 		return delivered
 	case status >= 500, status == http.StatusRequestTimeout:
 		return failed
-	case status < 400, status == http.StatusUnauthorized, status == http.StatusForbidden, status == http.StatusNotFound, status == http.StatusTooManyRequests,
+	case status < 400, status == http.StatusUnauthorized, status == http.StatusForbidden,
+		status == http.StatusNotFound, status == http.StatusTooManyRequests,
 		status == http.StatusTooEarly:
 		return outage
 	}

@@ -114,13 +114,17 @@ func newConfluent(config *plugin.Config, host *plugin.Host) (plugin.Connector, e
 	}
 	refuse(strings.Contains(config.String(confluentURLName), "${"), confluentURLName, "must not have a variable such as ${topic} or ${key}")
 	refuse(strings.Contains(config.String("headers"), "${"), "headers", "must not have a variable such as ${topic} or ${key}")
-	refuse(c.confluent.skipsRefused && config.String("errors.tolerance") != "all", "behavior.on.error", "skips records, so it needs errors.tolerance=all")
+	refuse(c.confluent.skipsRefused && config.String("errors.tolerance") != "all",
+		"behavior.on.error", "skips records, so it needs errors.tolerance=all")
 	return c, errors.Join(problems...)
 }
 
 func confluentOf(config *plugin.Config) *confluent {
 	topic := func(prefix string) reportTopic {
-		return reportTopic{strings.ReplaceAll(config.String(prefix+"name"), "${connector}", config.String("name")), config.String(prefix+"value.format") == "json"}
+		return reportTopic{
+			strings.ReplaceAll(config.String(prefix+"name"), "${connector}", config.String("name")),
+			config.String(prefix+"value.format") == "json",
+		}
 	}
 	c := &confluent{
 		asJSON: config.String("request.body.format") == "json", results: topic(resultsPrefix), errors: topic(errorsPrefix),
@@ -162,7 +166,8 @@ func (c *confluent) payloadOf(from origin, records []*plugin.SinkRecord) (payloa
 		ids.Write([]byte(p.id))
 		p.body, p.records = append(p.body, text...), p.records+1
 	}
-	if p.body = append(p.body, c.suffix...); p.records > 1 {
+	p.body = append(p.body, c.suffix...)
+	if p.records > 1 {
 		p.id = fmt.Sprintf("batch_%x", ids.Sum(nil)[:16])
 	}
 	return p, nil

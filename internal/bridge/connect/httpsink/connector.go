@@ -149,7 +149,8 @@ func (c *connector) trust(setting, file string) error {
 	if err != nil {
 		return plugin.Invalid(setting, "%v", err)
 	}
-	if c.tls.RootCAs = x509.NewCertPool(); !c.tls.RootCAs.AppendCertsFromPEM(text) {
+	c.tls.RootCAs = x509.NewCertPool()
+	if !c.tls.RootCAs.AppendCertsFromPEM(text) {
 		return plugin.Invalid(setting, "has no certificate in PEM form")
 	}
 	return nil

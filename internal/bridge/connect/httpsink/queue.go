@@ -98,7 +98,11 @@ func (r *queueRun) settle(ctx context.Context, s *sequence) error {
 	unsent, rest := s.records[s.sent:][:s.unsent], slices.Concat(s.records[s.sent+s.unsent:], r.waiting[key])
 	delete(r.waiting, key)
 	r.settleAll(s.records[:s.sent], plugin.Ack, nil)
-	r.settleAll(unsent, map[outcome]plugin.Outcome{failed: plugin.Retry, outage: plugin.Release, refused: plugin.DeadLetter}[s.last.outcome], s.last.cause)
+	r.settleAll(unsent, map[outcome]plugin.Outcome{
+		failed:  plugin.Retry,
+		outage:  plugin.Release,
+		refused: plugin.DeadLetter,
+	}[s.last.outcome], s.last.cause)
 	now := r.task.Mono()
 	switch s.last.outcome {
 	case failed, outage:

@@ -33,7 +33,8 @@ func (o origin) recordID(r *plugin.SinkRecord) string {
 	id := o.id[:]
 	if !r.Legacy {
 		f := r.Fingerprint()
-		sum := sha256.Sum256(fmt.Appendf(nil, "%x %x %d %d %d-%d %x", o.tenant, o.name, o.partition, f.Offset, uint64(f.ID.Time), f.ID.Seq, f.Hash))
+		sum := sha256.Sum256(fmt.Appendf(nil, "%x %x %d %d %d-%d %x",
+			o.tenant, o.name, o.partition, f.Offset, uint64(f.ID.Time), f.ID.Seq, f.Hash))
 		id = sum[:len(o.id)]
 	}
 	return fmt.Sprintf("rec_%x_%d_%d", id, o.partition, r.Raw.Offset)
@@ -70,7 +71,8 @@ func (c *connector) payloadOf(from origin, records []*plugin.SinkRecord) (payloa
 		ids.Write([]byte(p.id))
 		p.body, p.records = append(append(p.body, text...), ','), p.records+1
 	}
-	if p.body[len(p.body)-1] = ']'; p.records > 1 {
+	p.body[len(p.body)-1] = ']'
+	if p.records > 1 {
 		p.id = fmt.Sprintf("batch_%x", ids.Sum(nil)[:16])
 	}
 	return p, nil
@@ -85,7 +87,8 @@ const (
 // contentOf returns a key or a value as a body, with its media type. Bytes and strings stay as they are;
 // all else becomes JSON. The body is nil for null.
 func contentOf(d data.Datum) (body []byte, contentType string, err error) {
-	switch body = d.Value.Bytes(); {
+	body = d.Value.Bytes()
+	switch {
 	case d.Value.IsNull():
 		return nil, "", nil
 	case d.Value.Kind() != data.KindBytes && d.Value.Kind() != data.KindString:

@@ -25,7 +25,8 @@ func newGroup(scheduler clock.Scheduler) *group {
 func (g *group) start(task func()) {
 	g.running.Add(1)
 	g.scheduler.Go(func() {
-		if task(); g.running.Add(-1) == 0 {
+		task()
+		if g.running.Add(-1) == 0 {
 			select {
 			case g.idle <- struct{}{}:
 			default:
@@ -71,7 +72,8 @@ func (c *connector) turn(ctx context.Context, client *client, s *sequence) {
 		a.outcome = client.unanswered.judge(requestKey{s.from, next[0].Raw.Offset}, a, c.scheduler.Now())
 		switch {
 		case a.outcome == delivered:
-			if s.sent += p.records; client.keepsBodies {
+			s.sent += p.records
+			if client.keepsBodies {
 				s.results = append(s.results, slices.Repeat([]answer{a}, p.records)...)
 			}
 		case a.outcome == refused && p.records > 1:

@@ -81,7 +81,8 @@ func (r *topicRun) round(ctx context.Context) (more bool, err error) {
 		}
 		more, problem = more || len(in.records) > 0, cmp.Or(problem, in.cause)
 	}
-	if err = cmp.Or(ctx.Err(), err); err == nil {
+	err = cmp.Or(ctx.Err(), err)
+	if err == nil {
 		r.task.Report(problem)
 	}
 	return more, err
@@ -93,7 +94,8 @@ func (r *topicRun) settle(ctx context.Context, i int) error {
 	if err := r.reportResults(ctx, i); err != nil {
 		return err
 	}
-	if in.records = in.records[in.sent:]; in.sent > 0 {
+	in.records = in.records[in.sent:]
+	if in.sent > 0 {
 		in.backoff = backoff{}
 	}
 	if len(in.records) > 0 {

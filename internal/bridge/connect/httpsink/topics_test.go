@@ -49,11 +49,13 @@ func TestRequest(t *testing.T) {
 	task.Legacy = true
 	task.Add(0, plugin.Record{Key: bytesOf("é\r\nX: y"), Value: bytesOf(`{"a": 1}`)})
 	var got http.Header
-	send(t, task, map[string]string{"signing.secret": secret, "header.authorization": "Bearer x"}, func(_ http.ResponseWriter, r *http.Request, body string) {
-		if got = r.Header; body != `{"a": 1}` || r.URL.String() != "/in?token=hidden" {
-			t.Errorf("%s: %s", r.URL, body)
-		}
-	})
+	send(t, task, map[string]string{"signing.secret": secret, "header.authorization": "Bearer x"},
+		func(_ http.ResponseWriter, r *http.Request, body string) {
+			got = r.Header
+			if body != `{"a": 1}` || r.URL.String() != "/in?token=hidden" {
+				t.Errorf("%s: %s", r.URL, body)
+			}
+		})
 	key, _ := signature.ParseKey(secret)
 	const id = "rec_01000000000000000000000000000000_0_0"
 	for name, want := range map[string]string{
@@ -69,7 +71,12 @@ func TestRequest(t *testing.T) {
 func TestFormatRecords(t *testing.T) {
 	task := sinktest.NewTask(1)
 	task.Legacy = true
-	task.Add(0, plugin.Record{Timestamp: 7, Key: bytesOf("\xff"), Value: bytesOf("[1]"), Headers: []plugin.Header{{Name: `"`, Datum: bytesOf("[1")}}})
+	task.Add(0, plugin.Record{
+		Timestamp: 7,
+		Key:       bytesOf("\xff"),
+		Value:     bytesOf("[1]"),
+		Headers:   []plugin.Header{{Name: `"`, Datum: bytesOf("[1")}},
+	})
 	task.Add(0, plugin.Record{})
 	var bodies []string
 	send(t, task, map[string]string{"format": "records", "batch.size": "5"}, func(_ http.ResponseWriter, _ *http.Request, body string) {
@@ -84,14 +91,28 @@ func TestFormatRecords(t *testing.T) {
 
 // TestAnswers gives one answer, twice, to the second of three records.
 func TestAnswers(t *testing.T) {
-	for status, retried := range map[int]bool{307: true, 401: true, 403: true, 404: true, 408: true, 425: true, 429: true, 409: false, 500: true, 0: true, 400: false, 422: false} {
+	for status, retried := range map[int]bool{
+		307: true,
+		401: true,
+		403: true,
+		404: true,
+		408: true,
+		425: true,
+		429: true,
+		409: false,
+		500: true,
+		0:   true,
+		400: false,
+		422: false,
+	} {
 		task := sinktest.NewTask(1)
 		for n := range 3 {
 			task.Add(0, plugin.Record{Value: bytesOf(fmt.Sprint(n))})
 		}
 		var seen string
 		send(t, task, nil, func(w http.ResponseWriter, _ *http.Request, body string) {
-			if seen += body; body != "1" || strings.Count(seen, "1") > 2 {
+			seen += body
+			if body != "1" || strings.Count(seen, "1") > 2 {
 				return
 			} else if status == 0 {
 				panic(http.ErrAbortHandler)
@@ -104,7 +125,8 @@ func TestAnswers(t *testing.T) {
 			want, rejected = "012", []int64{1}
 		}
 		healthy := task.Problems[len(task.Problems)-1] == ""
-		if seen != want || !slices.Equal(task.Rejected[0], rejected) || task.Committed[0].Offset != 3 || !healthy || len(task.Problems) > 1 != retried {
+		if seen != want || !slices.Equal(task.Rejected[0], rejected) ||
+			task.Committed[0].Offset != 3 || !healthy || len(task.Problems) > 1 != retried {
 			t.Errorf("%d: sent %s, rejected %v, position %d, problems %q", status, seen, task.Rejected, task.Committed[0].Offset, task.Problems)
 		}
 	}
@@ -146,7 +168,8 @@ func TestRefusedBatchIsHalved(t *testing.T) {
 			accepted = append(accepted, r.Offset)
 		}
 	})
-	if len(accepted) != 97 || !slices.IsSorted(accepted) || !slices.Equal(task.Rejected[0], []int64{17, 18, 99}) || task.Committed[0].Offset != 100 {
+	if len(accepted) != 97 || !slices.IsSorted(accepted) ||
+		!slices.Equal(task.Rejected[0], []int64{17, 18, 99}) || task.Committed[0].Offset != 100 {
 		t.Fatalf("accepted %v, rejected %v", accepted, task.Rejected)
 	}
 }
@@ -177,7 +200,8 @@ func TestConflictAfterNoAnswer(t *testing.T) {
 	task.Add(0, plugin.Record{Value: bytesOf("b")})
 	var seen string
 	send(t, task, nil, func(w http.ResponseWriter, _ *http.Request, body string) {
-		if seen += body; seen == "a" {
+		seen += body
+		if seen == "a" {
 			panic(http.ErrAbortHandler)
 		} else if seen != "aaaa" {
 			w.WriteHeader(http.StatusConflict)

@@ -44,7 +44,10 @@ func opener(config *plugin.Config, host *plugin.Host) Opener {
 				User: config.String("database.user"), Password: config.String("database.password"), SSLMode: config.String("database.sslmode"),
 				RootCert: config.String("database.sslrootcert"), Cert: config.String("database.sslcert"), Key: config.String("database.sslkey"),
 			},
-			host: host, slot: config.String("slot.name"), publication: config.String("publication.name"), builtIn: map[pgoutput.Column]*pgvalue.Type{},
+			host:        host,
+			slot:        config.String("slot.name"),
+			publication: config.String("publication.name"),
+			builtIn:     map[pgoutput.Column]*pgvalue.Type{},
 			parameters: map[string]string{
 				"application_name": application,
 				// Other users' functions cannot replace those that the queries name, and a policy fails a
@@ -91,7 +94,8 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 	}
 	server := Server{Version: int(r.Int(0)), Logical: r.Bool(1), Standby: r.Bool(2), FreeSlots: int(r.Int(3)), MayCreate: r.Bool(4)}
 	s.version = server.Version
-	if server.ReplicationError = s.connectReplication(ctx); s.replication == nil {
+	server.ReplicationError = s.connectReplication(ctx)
+	if s.replication == nil {
 		return server, nil
 	}
 	if r, err = s.replication.Command(ctx, "IDENTIFY_SYSTEM", 3); err != nil {
@@ -114,7 +118,8 @@ func (s *session) connectReplication(ctx context.Context) (err error) {
 func sqlList(tables ...Table) string {
 	names := make([]string, len(tables))
 	for i, t := range tables {
-		if names[i] = postgres.Quote(t.Schema, t.Name); !t.Partitioned {
+		names[i] = postgres.Quote(t.Schema, t.Name)
+		if !t.Partitioned {
 			names[i] = "ONLY " + names[i]
 		}
 	}
@@ -194,7 +199,8 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 			Name: r[0], Type: uint32(r.Int(1)), Modifier: int32(r.Int(2)),
 			InIdentity: identity == "f" || identity == "d" && r[7] != "" || identity == "i" && r[8] != "",
 		}, Number: int(r.Int(9)), Initial: r[10], HasInitial: r.Bool(11), Computed: r.Bool(12)}
-		if d.FullIdentity = identity == "f"; !r.Bool(6) {
+		d.FullIdentity = identity == "f"
+		if !r.Bool(6) {
 			d.Columns = append(d.Columns, c)
 		}
 	}

@@ -87,7 +87,8 @@ func (r *run) sawColumns(ctx context.Context, t *table, d *Description, today []
 	e.past.initials = e.past.initials.show(t, d, today)
 	// After a snapshot, the stream may still have changes from before a column was added.
 	now = now&^lastBits | columnSummary(max(now.last(), before.last()))
-	if e.changedBy = uint32(now); now.last() >= summarize(today, maxColumnNumber).last() {
+	e.changedBy = uint32(now)
+	if now.last() >= summarize(today, maxColumnNumber).last() {
 		e.past.files = d.Files
 	}
 	for _, c := range d.Columns {

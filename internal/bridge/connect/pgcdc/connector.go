@@ -81,21 +81,42 @@ var (
 func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin.Connector, error) {
 	mode := config.String("snapshot.mode")
 	c := &connector{
-		open: open, version: host.Version, logger: host.Logger, id: connectorID(host.Tenant, config.String("name")), choice: choiceOf(config),
-		address:  net.JoinHostPort(strings.ToLower(config.String("database.hostname")), strconv.FormatInt(config.Int("database.port"), 10)),
-		database: config.String("database.dbname"), prefix: config.String("topic.prefix"),
-		slot: config.String("slot.name"), publication: config.String("publication.name"), publicationMode: config.String("publication.autocreate.mode"),
-		viaRoot: config.Bool("publish.via.partition.root"), snapshots: mode == "initial" || mode == "when_needed", recovers: mode == "when_needed",
-		acknowledged: config.String(acknowledgedSetting), upgradedTo: config.String(upgradedSetting), valueConverter: config.String("value.converter"),
+		open:    open,
+		version: host.Version,
+		logger:  host.Logger,
+		id:      connectorID(host.Tenant, config.String("name")),
+		choice:  choiceOf(config),
+		address: net.JoinHostPort(strings.ToLower(config.String("database.hostname")),
+			strconv.FormatInt(config.Int("database.port"), 10)),
+		database:        config.String("database.dbname"),
+		prefix:          config.String("topic.prefix"),
+		slot:            config.String("slot.name"),
+		publication:     config.String("publication.name"),
+		publicationMode: config.String("publication.autocreate.mode"),
+		viaRoot:         config.Bool("publish.via.partition.root"),
+		snapshots:       mode == "initial" || mode == "when_needed",
+		recovers:        mode == "when_needed",
+		acknowledged:    config.String(acknowledgedSetting),
+		upgradedTo:      config.String(upgradedSetting),
+		valueConverter:  config.String("value.converter"),
 		modes: pgvalue.Modes{
-			Decimal: config.String("decimal.handling.mode"), Time: config.String("time.precision.mode"), Interval: config.String("interval.handling.mode"),
-			Binary: config.String("binary.handling.mode"), Hstore: config.String("hstore.handling.mode"), MoneyDigits: int(config.Int("money.fraction.digits")),
-			Varbit: config.String("varbit.handling.mode"), Unknown: config.Bool("include.unknown.datatypes"), Placeholder: config.String("unavailable.value.placeholder"),
+			Decimal:     config.String("decimal.handling.mode"),
+			Time:        config.String("time.precision.mode"),
+			Interval:    config.String("interval.handling.mode"),
+			Binary:      config.String("binary.handling.mode"),
+			Hstore:      config.String("hstore.handling.mode"),
+			MoneyDigits: int(config.Int("money.fraction.digits")),
+			Varbit:      config.String("varbit.handling.mode"),
+			Unknown:     config.Bool("include.unknown.datatypes"),
+			Placeholder: config.String("unavailable.value.placeholder"),
 		},
-		skipped: config.List("skipped.operations"), skipsByDefault: config.String("skipped.operations") == "t" && !config.Has("skipped.operations"),
-		tombstones:    config.Bool("tombstones.on.delete"),
-		skipUnchanged: config.Bool("skip.messages.without.change"), transactions: config.Bool("provide.transaction.metadata"),
-		avroSchemas: config.String("schema.name.adjustment.mode") == "avro", avroFields: config.String("field.name.adjustment.mode") == "avro",
+		skipped:        config.List("skipped.operations"),
+		skipsByDefault: config.String("skipped.operations") == "t" && !config.Has("skipped.operations"),
+		tombstones:     config.Bool("tombstones.on.delete"),
+		skipUnchanged:  config.Bool("skip.messages.without.change"),
+		transactions:   config.Bool("provide.transaction.metadata"),
+		avroSchemas:    config.String("schema.name.adjustment.mode") == "avro",
+		avroFields:     config.String("field.name.adjustment.mode") == "avro",
 	}
 	var problems []error
 	if !validSlot.MatchString(c.slot) {
@@ -109,11 +130,13 @@ func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin
 	}
 	if digits, isHex := strings.CutPrefix(c.modes.Placeholder, "hex:"); isHex {
 		text, err := hex.DecodeString(digits)
-		if c.modes.Placeholder = string(text); err != nil || digits == "" {
+		c.modes.Placeholder = string(text)
+		if err != nil || digits == "" {
 			problems = append(problems, plugin.Invalid("unavailable.value.placeholder", "must have pairs of hexadecimal digits after hex:"))
 		}
 	}
-	problems = append(problems, c.schemas.parse(config, "schema"), c.tables.parse(config, "table"), c.columns.parse(config, "column"), c.parseKeys(config),
+	problems = append(problems, c.schemas.parse(config, "schema"),
+		c.tables.parse(config, "table"), c.columns.parse(config, "column"), c.parseKeys(config),
 		c.parseIdentities(config), c.parseSignalTable(config))
 	if open == nil {
 		c.open = opener(config, host)
@@ -123,7 +146,10 @@ func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin
 
 func choiceOf(config *plugin.Config) uint64 {
 	text := fmt.Append(nil, config.Bool("publish.via.partition.root"))
-	for _, name := range []string{"schema.include.list", "schema.exclude.list", "table.include.list", "table.exclude.list", "publication.name", "publication.autocreate.mode"} {
+	for _, name := range []string{
+		"schema.include.list", "schema.exclude.list", "table.include.list", "table.exclude.list",
+		"publication.name", "publication.autocreate.mode",
+	} {
 		text = strconv.AppendQuote(text, config.String(name))
 	}
 	return xxhash.Sum64(text)

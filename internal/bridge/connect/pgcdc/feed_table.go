@@ -104,7 +104,8 @@ func (c *connector) openFedTable(ctx context.Context, catalog Catalog, name Tabl
 	shape := fmt.Append(nil, name.OID, d.Files, t.key)
 	for i, column := range d.Columns {
 		isWritten := c.columns.allows(name.String()+"."+column.Name) || slices.Contains(t.key, i)
-		if shape = fmt.Appendf(shape, " %d %q %d %d %t", column.Number, column.Name, column.Type, column.Modifier, isWritten); isWritten {
+		shape = fmt.Appendf(shape, " %d %q %d %d %t", column.Number, column.Name, column.Type, column.Modifier, isWritten)
+		if isWritten {
 			t.written = append(t.written, i)
 		}
 	}
@@ -151,8 +152,19 @@ func (t *fedTable) describe(ctx context.Context, catalog Catalog) (*feed.Table, 
 }
 
 var feedClasses = map[string]feed.Class{
-	"bool": feed.Boolean, "int2": feed.Int, "int4": feed.Int, "int8": feed.BigInt, "oid": feed.BigInt, "float4": feed.Float, "float8": feed.Float,
-	"numeric": feed.Numeric, "bytea": feed.Bytes, "date": feed.Date, "time": feed.Time, "timestamp": feed.Timestamp, "timestamptz": feed.Timestamp,
+	"bool":        feed.Boolean,
+	"int2":        feed.Int,
+	"int4":        feed.Int,
+	"int8":        feed.BigInt,
+	"oid":         feed.BigInt,
+	"float4":      feed.Float,
+	"float8":      feed.Float,
+	"numeric":     feed.Numeric,
+	"bytea":       feed.Bytes,
+	"date":        feed.Date,
+	"time":        feed.Time,
+	"timestamp":   feed.Timestamp,
+	"timestamptz": feed.Timestamp,
 }
 
 func feedColumn(name string, t *pgvalue.Type) feed.Column {
@@ -170,7 +182,8 @@ func feedColumn(name string, t *pgvalue.Type) feed.Column {
 		c.Precision, c.Scale = max(precision-min(scale, 0), scale), max(scale, 0)
 	case c.Class == feed.Time || c.Class == feed.Timestamp:
 		const microseconds = 6
-		if c.Scale = int(t.Modifier); c.Scale < 0 {
+		c.Scale = int(t.Modifier)
+		if c.Scale < 0 {
 			c.Scale = microseconds
 		}
 	}

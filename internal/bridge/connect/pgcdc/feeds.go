@@ -71,7 +71,10 @@ func readFeeds(r *codec.Reader) (feeds []followedFeed) {
 	r.Byte()
 	for range r.Count(math.MaxInt32, 4) {
 		feeds = append(feeds, followedFeed{
-			reader: r.Uvarint(math.MaxUint64), revision: r.Uvarint(math.MaxUint64), oid: uint32(r.Uvarint(math.MaxUint32)), shape: r.Uvarint(math.MaxUint64),
+			reader:   r.Uvarint(math.MaxUint64),
+			revision: r.Uvarint(math.MaxUint64),
+			oid:      uint32(r.Uvarint(math.MaxUint32)),
+			shape:    r.Uvarint(math.MaxUint64),
 		})
 	}
 	return feeds
@@ -136,7 +139,8 @@ func (r *run) failFeed(to plugin.Feed, err error) error {
 
 // appendToFeed adds a record to the open group. A row that is too large fails its reader, and not the connector.
 func (r *run) appendToFeed(to plugin.Feed, millis int64, record *feed.Record) {
-	if r.fedBytes = record.Append(r.fedBytes[:0]); len(r.fedBytes) > maxFedRowBytes {
+	r.fedBytes = record.Append(r.fedBytes[:0])
+	if len(r.fedBytes) > maxFedRowBytes {
 		reason := fmt.Sprintf("a row has more than %d MiB: leave its large columns out with column.exclude.list", maxFedRowBytes>>20)
 		r.fedBytes = (&feed.Record{Kind: feed.Failure, Revision: to.Revision, Reason: reason}).Append(nil)
 	}
@@ -194,10 +198,12 @@ func (r *run) snapshotFeed(ctx context.Context, f dueFeed, end LSN) error {
 			r.fed.New = append(r.fed.New, feed.Cell{Text: text})
 		}
 		r.appendToFeed(f.Feed, millis, &r.fed)
-		if rows++; r.task.Gathered() < groupBytes {
+		rows++
+		if r.task.Gathered() < groupBytes {
 			return nil
 		}
-		if r.advance(); r.task.Mono()-reported >= time.Second {
+		r.advance()
+		if r.task.Mono()-reported >= time.Second {
 			reported = r.task.Mono()
 			r.show("snapshot of "+f.Table+" for its SQL table", plugin.Fact{Name: "snapshot_rows", Number: rows})
 		}
@@ -249,7 +255,8 @@ func (t *fedTable) setChange(r *feed.Record, m *pgoutput.Message) bool {
 			before = m.Old[i]
 		}
 		if hasNew {
-			if after = m.New[i]; after.Unchanged && before.Text != nil {
+			after = m.New[i]
+			if after.Unchanged && before.Text != nil {
 				after = before
 			}
 			r.New = append(r.New, after)

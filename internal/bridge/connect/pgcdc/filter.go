@@ -15,7 +15,8 @@ type patterns []*regex.Expr
 func parsePatterns(setting, list string) (p patterns, err error) {
 	const escapedComma = "\x00"
 	for text := range strings.SplitSeq(strings.ReplaceAll(list, `\,`, escapedComma), ",") {
-		if text = strings.TrimSpace(text); text == "" {
+		text = strings.TrimSpace(text)
+		if text == "" {
 			continue
 		}
 		expr, err := regex.Compile("(?is)^(?:" + strings.ReplaceAll(text, escapedComma, ",") + ")$")
@@ -49,7 +50,8 @@ func (f *filter) parse(config *plugin.Config, kind string) (err error) {
 	if f.include, err = parsePatterns(include, config.String(include)); err != nil {
 		return err
 	}
-	if f.exclude, err = parsePatterns(exclude, config.String(exclude)); err == nil && f.include != nil && f.exclude != nil {
+	f.exclude, err = parsePatterns(exclude, config.String(exclude))
+	if err == nil && f.include != nil && f.exclude != nil {
 		return plugin.Invalid(exclude, "cannot be used together with %s", include)
 	}
 	return err
@@ -108,7 +110,8 @@ func (c *connector) keyOf(t Table, d *Description) (key []int) {
 		slices.Reverse(candidates)
 	}
 	for _, names := range candidates {
-		if key = d.indexes(names); key != nil && d.sendsOld(key) {
+		key = d.indexes(names)
+		if key != nil && d.sendsOld(key) {
 			return key
 		}
 	}

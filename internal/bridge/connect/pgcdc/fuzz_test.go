@@ -9,7 +9,13 @@ import (
 
 func FuzzPosition(f *testing.F) {
 	roundtrip.Fuzz(f, readPosition, func(p position, dst []byte) []byte { return p.append(dst) }, position{system: 1, lsn: 2},
-		position{system: 1, snapshotTime: 2, after: []string{"k"}, feeds: make([]followedFeed, 1), tables: []tracked{{name: "t", oid: 3, past: columnHistory{names: "a"}}}})
+		position{
+			system:       1,
+			snapshotTime: 2,
+			after:        []string{"k"},
+			feeds:        make([]followedFeed, 1),
+			tables:       []tracked{{name: "t", oid: 3, past: columnHistory{names: "a"}}},
+		})
 }
 
 // The timeline after a valid history starts where the line before it says.

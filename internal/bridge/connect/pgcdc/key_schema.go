@@ -18,7 +18,8 @@ func (r *run) sawKey(t *table) {
 		return
 	}
 	before := e.past.key
-	if e.past.key = keySum(t.keySchema); before != 0 && before != e.past.key && r.task.PartitionedBySchema() {
+	e.past.key = keySum(t.keySchema)
+	if before != 0 && before != e.past.key && r.task.PartitionedBySchema() {
 		r.noteOnce(fmt.Sprintf("the key of %q has another schema, which moves its rows to other partitions, so a consumer that was behind "+
 			"may have applied a row's older change last: once all have caught up, run polylog connector snapshot and look for deleted rows", t.Table))
 	}

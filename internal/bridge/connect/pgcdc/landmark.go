@@ -41,7 +41,8 @@ func (r *run) moveLandmark(ctx context.Context, end LSN) error {
 		if err != nil {
 			return err
 		}
-		if reached = max(reached, m.LSN); m.Kind == pgoutput.Begin && m.LSN < end {
+		reached = max(reached, m.LSN)
+		if m.Kind == pgoutput.Begin && m.LSN < end {
 			r.at.history.reach(m)
 		}
 	}
@@ -124,13 +125,15 @@ func (r *run) replay(ctx context.Context, want landmark) (found bool, unread LSN
 		case err != nil:
 			return false, 0, err
 		case m.Kind == pgoutput.Begin && !found:
-			if found = (want == landmark{m.LSN, m.Time}); !found {
+			found = want == landmark{m.LSN, m.Time}
+			if !found {
 				return false, 0, nil
 			}
 		case m.Kind == pgoutput.Begin && m.LSN < r.at.lsn:
 			return true, m.LSN, nil
 		default:
-			if reached = max(reached, m.LSN); !found && reached > want.lsn {
+			reached = max(reached, m.LSN)
+			if !found && reached > want.lsn {
 				return false, 0, nil
 			}
 		}

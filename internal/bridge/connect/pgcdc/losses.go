@@ -92,7 +92,8 @@ func (r *run) openTable(ctx context.Context, name Table, d *Description) (*table
 		messages = append(messages, problem.Message)
 	}
 	if text := strings.Join(messages, "; "); text != r.lossy[name.String()] {
-		if r.lossy[name.String()], r.warningsChanged = text, true; text == "" {
+		r.lossy[name.String()], r.warningsChanged = text, true
+		if text == "" {
 			delete(r.lossy, name.String())
 		}
 	}
@@ -140,7 +141,11 @@ func (r *run) lossFacts() []plugin.Fact {
 		facts = append(facts, plugin.Fact{Name: "values_written_as_null", Number: r.nulls})
 	}
 	if len(r.lossy) > 0 {
-		facts = append(facts, plugin.Fact{Name: "tables_with_lossy_columns", Number: int64(len(r.lossy)), Warning: joinProblems(slices.Sorted(maps.Values(r.lossy)))})
+		facts = append(facts, plugin.Fact{
+			Name:    "tables_with_lossy_columns",
+			Number:  int64(len(r.lossy)),
+			Warning: joinProblems(slices.Sorted(maps.Values(r.lossy))),
+		})
 	}
 	return facts
 }

@@ -81,8 +81,10 @@ func (p *position) append(dst []byte) []byte {
 	dst = append(appendFeeds(dst, p.feeds), positionVersion)
 	o := &p.open
 	for _, n := range [...]uint64{
-		uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading,
-		uint64(p.readingOID), p.publication, uint64(p.horizon), uint64(p.streamedFrom), uint64(p.routedBefore), p.losses.count, uint64(p.losses.code),
+		uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count,
+		uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading,
+		uint64(p.readingOID), p.publication, uint64(p.horizon), uint64(p.streamedFrom),
+		uint64(p.routedBefore), p.losses.count, uint64(p.losses.code),
 	} {
 		dst = codec.AppendUvarint(dst, n)
 	}
@@ -96,12 +98,15 @@ func (p *position) append(dst []byte) []byte {
 	for i := range p.tables {
 		e := &p.tables[i]
 		dst = codec.AppendBytes(dst, e.name)
-		for _, n := range [...]uint32{e.oid, e.partition, uint32(e.state), e.membership, e.file, e.toast, e.truncatedBy, e.key, e.changedBy, uint32(e.marks)} {
+		for _, n := range [...]uint32{
+			e.oid, e.partition, uint32(e.state), e.membership, e.file, e.toast, e.truncatedBy, e.key, e.changedBy, uint32(e.marks),
+		} {
 			dst = codec.AppendUvarint(dst, n)
 		}
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(e.since)), uint64(e.rekeyedBefore))
 	}
-	if dst = p.history.append(dst); p.history.timeline.ID != 0 {
+	dst = p.history.append(dst)
+	if p.history.timeline.ID != 0 {
 		for i := range p.tables {
 			dst = codec.AppendBytes(codec.AppendUvarint(dst, p.tables[i].past.files), p.tables[i].past.names)
 			dst = codec.AppendUvarint(dst, p.tables[i].past.key)
@@ -117,7 +122,8 @@ func (p *position) append(dst []byte) []byte {
 
 // readPosition returns the zero position for no bytes.
 func readPosition(b []byte) (p position, err error) {
-	if p.snapshotTime, b = cutSnapshotTime(b); len(b) == 0 {
+	p.snapshotTime, b = cutSnapshotTime(b)
+	if len(b) == 0 {
 		return p, nil
 	}
 	r := codec.NewReader(b)
@@ -146,7 +152,8 @@ func readPosition(b []byte) (p position, err error) {
 			since: LSN(number()), rekeyedBefore: LSN(number()),
 		})
 	}
-	if p.history = readHistory(&r); r.Len() > 0 {
+	p.history = readHistory(&r)
+	if r.Len() > 0 {
 		for i := range p.tables {
 			p.tables[i].past = columnHistory{files: small(), names: r.String(len(b)), key: small()}
 		}
@@ -205,7 +212,8 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 		return nil, errors.New(`the connector has one partition, whose field "server" is its topic.prefix`)
 	}
 	offset := changed[0].Offset
-	inSnapshot := offset["snapshot"] != nil && offset["snapshot"] != false && offset["snapshot_completed"] != true && offset["last_snapshot_record"] != true
+	inSnapshot := offset["snapshot"] != nil && offset["snapshot"] != false &&
+		offset["snapshot_completed"] != true && offset["last_snapshot_record"] != true
 	if offset == nil || inSnapshot {
 		return c.Reset(current), nil
 	}
@@ -236,7 +244,8 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 		p.lsn = 0
 	}
 	p.lsn = LSN(number("lsn_commit", uint64(p.lsn)))
-	if p.lastCommit = p.lsn; err == nil && change == 0 && p.lsn == 0 {
+	p.lastCommit = p.lsn
+	if err == nil && change == 0 && p.lsn == 0 {
 		err = errors.New(`the offset needs "lsn_commit" or "lsn"`)
 	}
 	if old.system != 0 && p.lsn > old.lsn {

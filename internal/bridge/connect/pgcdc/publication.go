@@ -103,10 +103,19 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 		return p, err
 	}
 	for _, r := range rows {
-		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3), Omits: strings.Fields(r[4]), Version: r[5]}
+		p = Publication{
+			Exists:    true,
+			Ours:      r.Bool(0),
+			Owned:     r.Bool(1),
+			AllTables: r.Bool(2),
+			ViaRoot:   r.Bool(3),
+			Omits:     strings.Fields(r[4]),
+			Version:   r[5],
+		}
 	}
 	p.Horizon, p.Superuser, p.WithoutIdentity = uint32(database.Int(0)), database.Bool(1), database[2]
-	if err = s.listTables(ctx, &p); err == nil && p.ViaRoot {
+	err = s.listTables(ctx, &p)
+	if err == nil && p.ViaRoot {
 		err = s.listPartitions(ctx, &p)
 	}
 	if err == nil {
@@ -140,8 +149,17 @@ func (s *session) listTables(ctx context.Context, p *Publication) error {
 	rows, err := s.sql.Query(ctx, fmt.Sprintf(tablesQuery, published, memberships), s.publication, p.ViaRoot)
 	for _, r := range rows {
 		p.Tables = append(p.Tables, Table{
-			OID: uint32(r.Int(0)), Schema: r[1], Name: r[2], Partitioned: r.Bool(3), Published: r.Bool(4), HasIdentity: r.Bool(5), Readable: r.Bool(6), Owned: r.Bool(7),
-			Unlogged: r.Bool(8), IsPartition: r.Bool(9), Identity: r[16],
+			OID:         uint32(r.Int(0)),
+			Schema:      r[1],
+			Name:        r[2],
+			Partitioned: r.Bool(3),
+			Published:   r.Bool(4),
+			HasIdentity: r.Bool(5),
+			Readable:    r.Bool(6),
+			Owned:       r.Bool(7),
+			Unlogged:    r.Bool(8),
+			IsPartition: r.Bool(9),
+			Identity:    r[16],
 			History: History{
 				SchemaPublished: uint32(r.Int(10)), Membership: r[11], Created: uint32(r.Int(12)),
 				Storage: Storage{File: uint32(r.Int(13)), Toast: uint32(r.Int(14)), ChangedBy: uint32(r.Int(15))},
@@ -164,7 +182,12 @@ func (s *session) listPartitions(ctx context.Context, p *Publication) error {
 	for _, r := range rows {
 		if t, isListed := roots[uint32(r.Int(0))]; isListed {
 			t.Partition, t.PartitionName, t.Unlogged = uint32(r.Int(1)), r[2], r.Bool(3)
-			t.History = History{Membership: r[4], Attached: uint32(r.Int(7)), Native: r.Bool(8), Storage: Storage{File: uint32(r.Int(5)), ChangedBy: uint32(r.Int(6))}}
+			t.History = History{
+				Membership: r[4],
+				Attached:   uint32(r.Int(7)),
+				Native:     r.Bool(8),
+				Storage:    Storage{File: uint32(r.Int(5)), ChangedBy: uint32(r.Int(6))},
+			}
 			p.Partitions[t.OID] = append(p.Partitions[t.OID], t)
 		}
 	}
@@ -175,10 +198,12 @@ func (s *session) listPartitions(ctx context.Context, p *Publication) error {
 func (s *session) Publish(ctx context.Context, p Publication, tables []Table) error {
 	name, sql := postgres.Quote(s.publication), ""
 	if !p.Exists {
-		if sql = "CREATE PUBLICATION " + name; p.AllTables {
+		sql = "CREATE PUBLICATION " + name
+		if p.AllTables {
 			sql += " FOR ALL TABLES"
 		}
-		if sql += " WITH (publish_via_partition_root = " + strconv.FormatBool(p.ViaRoot); s.version >= firstWithGenerated {
+		sql += " WITH (publish_via_partition_root = " + strconv.FormatBool(p.ViaRoot)
+		if s.version >= firstWithGenerated {
 			sql += ", publish_generated_columns = stored"
 		}
 		sql += "); COMMENT ON PUBLICATION " + name + " IS '" + ourComment + "';"

@@ -34,7 +34,8 @@ func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
 	name := Table{OID: m.Table, Schema: m.Schema, Name: m.Name}
 	s.at.sawTable(name, m.FullIdentity, s.commit)
 	s.sentColumns[m.Table] = m.Columns
-	if s.relations[m.Table] = nil; !s.matches(name) {
+	s.relations[m.Table] = nil
+	if !s.matches(name) {
 		return nil
 	}
 	d, err := s.db.Describe(ctx, m.Table)
@@ -53,7 +54,8 @@ func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
 		}
 		d.Columns[i].Column = c
 	}
-	if s.relations[m.Table], err = s.openTable(ctx, name, &d); err == nil {
+	s.relations[m.Table], err = s.openTable(ctx, name, &d)
+	if err == nil {
 		s.watchEarlyKey(s.relations[m.Table], &d)
 		err = s.sawColumns(ctx, s.relations[m.Table], &d, today, false)
 	}

@@ -36,7 +36,13 @@ func (s *session) Slot(ctx context.Context) (*Slot, error) {
 	}
 	r := rows[0]
 	return &Slot{
-		Usable: r.Bool(0), Lost: r.Bool(1), Confirmed: pgoutput.ParseLSN(r[2]), RetainedBytes: r.Int(3), Reader: int(r.Int(4)), Application: r[5], Unguarded: r.Bool(6),
+		Usable:        r.Bool(0),
+		Lost:          r.Bool(1),
+		Confirmed:     pgoutput.ParseLSN(r[2]),
+		RetainedBytes: r.Int(3),
+		Reader:        int(r.Int(4)),
+		Application:   r[5],
+		Unguarded:     r.Bool(6),
 	}, nil
 }
 
@@ -79,7 +85,8 @@ func (s *session) Start(ctx context.Context, from LSN) error {
 	conn := hijacked.Conn
 	s.replication = nil
 	s.reader = reader{conn: conn, buf: make([]byte, 0, readBytes), stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
-	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %v (proto_version '1', publication_names %s)", postgres.Quote(s.slot), from, postgres.Literal(postgres.Quote(s.publication)))
+	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %v (proto_version '1', publication_names %s)",
+		postgres.Quote(s.slot), from, postgres.Literal(postgres.Quote(s.publication)))
 	if err := s.send(&pgproto3.Query{String: command}); err != nil {
 		return err
 	}
@@ -182,7 +189,8 @@ func (r *reader) next(wait time.Duration) (kind byte, body []byte, err error) {
 		}
 		if len(unread) >= size {
 			r.start += size
-			if kind, body = unread[0], unread[headerBytes:size]; kind == 'E' {
+			kind, body = unread[0], unread[headerBytes:size]
+			if kind == 'E' {
 				return 0, nil, serverError(body)
 			}
 			return kind, body, nil
@@ -214,7 +222,8 @@ func (r *reader) fill(size int, wait time.Duration) error {
 		return os.ErrDeadlineExceeded
 	}
 	n, err := r.conn.Read(r.buf[len(r.buf):cap(r.buf)])
-	if r.buf = r.buf[:len(r.buf)+n]; n > 0 {
+	r.buf = r.buf[:len(r.buf)+n]
+	if n > 0 {
 		return nil
 	}
 	return err

@@ -16,7 +16,8 @@ const signalSetting = "signal.data.collection"
 
 func (c *connector) parseSignalTable(config *plugin.Config) error {
 	name := strings.ReplaceAll(config.String(signalSetting), `"`, "")
-	if c.signalSchema, c.signalTable, _ = strings.Cut(name, "."); name != "" && (c.signalSchema == "" || c.signalTable == "") {
+	c.signalSchema, c.signalTable, _ = strings.Cut(name, ".")
+	if name != "" && (c.signalSchema == "" || c.signalTable == "") {
 		return plugin.Invalid(signalSetting, "must have the form SCHEMA.TABLE")
 	}
 	return nil
@@ -50,7 +51,8 @@ func requestSnapshot(current []byte, table string) ([]byte, error) {
 
 // grant returns an entry whose snapshot has been requested.
 func (c *comparison) grant(t Table, e tracked) tracked {
-	if e.marks &^= requested; !t.Readable {
+	e.marks &^= requested
+	if !t.Readable {
 		c.note("the requested snapshot of %q was not taken, because the user may not read all its rows: grant SELECT on it, and ask again", t)
 		return e
 	}
@@ -88,7 +90,8 @@ func (s *stream) signal(row []pgoutput.Cell) {
 	case !s.at.request(signalled(signal.Tables)):
 		problem = "its data-collections match no captured table"
 	}
-	if s.tablesDue = true; problem != "" {
+	s.tablesDue = true
+	if problem != "" {
 		s.note("the signal %.64q has started no snapshot, because %s", row[0].Text, problem)
 	}
 }

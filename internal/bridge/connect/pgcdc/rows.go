@@ -160,7 +160,8 @@ func (s *session) Read(ctx context.Context, table Table, columns, key, after []s
 			sql = all + order
 		}
 		n, err := s.readRows(ctx, sql, last, func(row [][]byte) error {
-			if seen++; seen == chunkRows {
+			seen++
+			if seen == chunkRows {
 				last = nil
 				for _, name := range key {
 					last = append(last, append([]byte{}, row[slices.Index(columns, name)]...))
@@ -255,7 +256,8 @@ func (s *session) Lookup(ctx context.Context, table uint32, columns, key []strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
 	defer cancel()
-	sql := fmt.Sprintf("SELECT %s FROM %s WHERE (%s) = (%s)", postgres.QuoteAll(columns), names[0][0], postgres.QuoteAll(key), places(len(key)))
+	sql := fmt.Sprintf("SELECT %s FROM %s WHERE (%s) = (%s)",
+		postgres.QuoteAll(columns), names[0][0], postgres.QuoteAll(key), places(len(key)))
 	_, err = s.readRows(ctx, sql, values, func(row [][]byte) error {
 		for _, value := range row {
 			found = append(found, slices.Clone(value))

@@ -252,7 +252,8 @@ func (r *run) freeSlot(ctx context.Context) (*Slot, error) {
 		return nil, err
 	}
 	// Its reader may have moved the slot meanwhile, or have been creating it.
-	if slot, err = r.db.Slot(ctx); err == nil && (slot == nil || slot.Reader != 0) {
+	slot, err = r.db.Slot(ctx)
+	if err == nil && (slot == nil || slot.Reader != 0) {
 		return nil, plugin.Temporary(fmt.Errorf("the slot %q is still held by this connector's previous task", r.slot))
 	}
 	return slot, err

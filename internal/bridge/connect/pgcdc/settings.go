@@ -43,8 +43,11 @@ var supported = []plugin.Setting{
 	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "when_needed", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. `when_needed` also reads them again if the slot is missing or ahead. Both read a table again after a gap. The others read only tables that are created later."},
 	{Name: "publication.name", Default: "dbz_publication", Group: tables, Doc: "The publication."},
 	{
-		Name: "publication.autocreate.mode", Default: "all_tables", Values: []string{"all_tables", "filtered", "no_tables", "disabled"}, Group: tables,
-		Doc: "`filtered` creates the publication and adds the captured tables. `all_tables` creates one `FOR ALL TABLES` if it can, and otherwise does the same; it leaves a publication alone that someone else has created. `no_tables` creates an empty one.",
+		Name:    "publication.autocreate.mode",
+		Default: "all_tables",
+		Values:  []string{"all_tables", "filtered", "no_tables", "disabled"},
+		Group:   tables,
+		Doc:     "`filtered` creates the publication and adds the captured tables. `all_tables` creates one `FOR ALL TABLES` if it can, and otherwise does the same; it leaves a publication alone that someone else has created. `no_tables` creates an empty one.",
 	},
 	{Name: signalSetting, Group: tables, Doc: "Debezium's signal table, as `SCHEMA.TABLE`. It is captured, and its signal `execute-snapshot` starts a snapshot."},
 	{Name: identitySetting, Type: plugin.List, Group: tables, Doc: "Sets the replica identity of captured tables: `SCHEMA.TABLE:FULL`, `DEFAULT` or `INDEX NAME`, with a regular expression. The user must own them."},
@@ -101,5 +104,9 @@ func settings() []plugin.Setting {
 	for name := range strings.FieldsSeq(ignored) {
 		table = append(table, plugin.Setting{Name: name, Support: plugin.Ignored})
 	}
-	return append(table, plugin.Setting{Name: "heartbeat.*", Support: plugin.Ignored, Doc: "The slot advances without heartbeats, and none are written."})
+	return append(table, plugin.Setting{
+		Name:    "heartbeat.*",
+		Support: plugin.Ignored,
+		Doc:     "The slot advances without heartbeats, and none are written.",
+	})
 }

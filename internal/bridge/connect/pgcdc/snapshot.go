@@ -136,7 +136,8 @@ func (s *snapshot) read(ctx context.Context, t *reading) error {
 	s.showProgress(t)
 	var heldErr error // the held row may be of the previous table, and its errors name that
 	err := s.db.Read(ctx, t.Table, names, t.order, after, func(row [][]byte) error {
-		if heldErr = s.release(ctx, t); heldErr != nil {
+		heldErr = s.release(ctx, t)
+		if heldErr != nil {
 			return heldErr
 		}
 		s.heldBytes.Reset()

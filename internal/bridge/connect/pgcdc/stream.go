@@ -154,7 +154,8 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 	}
 	s.seen++
 	s.atLSN++
-	if s.repeating = s.isDone(); !s.repeating {
+	s.repeating = s.isDone()
+	if !s.repeating {
 		s.at.open = openTransaction{commit: s.commit, count: s.seen, xid: uint32(s.xid.Int()), change: s.lsn, atChange: s.atLSN}
 	} else if !s.transactions {
 		return nil
@@ -187,7 +188,8 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 				s.signal(m.New)
 			}
 			messages := s.messages
-			if err = s.change(ctx, t, m, s.db); s.commit < s.at.routedBefore && s.messages != messages {
+			err = s.change(ctx, t, m, s.db)
+			if s.commit < s.at.routedBefore && s.messages != messages {
 				s.routedInsert(t.Table)
 			}
 		}
@@ -227,7 +229,8 @@ func (s *stream) tick(ctx context.Context) error {
 	}
 	if silent := now-s.heard >= silence; silent != s.silent {
 		// Reconnecting would not help: a server that sorts a large transaction would start again.
-		if s.silent = silent; silent {
+		s.silent = silent
+		if silent {
 			s.task.Report(fmt.Errorf("the database has not answered for %v", silence))
 		} else {
 			s.task.Report(nil)
@@ -279,7 +282,8 @@ func (s *stream) findTables(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.advance(); len(due)+len(dueFeeds) > 0 {
+	s.advance()
+	if len(due)+len(dueFeeds) > 0 {
 		return errNextSession
 	}
 	if s.mayEndFlush() {

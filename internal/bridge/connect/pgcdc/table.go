@@ -65,14 +65,16 @@ func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d
 		if err != nil {
 			return nil, err
 		}
-		if to.mapping = c.modes.Mapping(columnType); to.mapping == nil && inKey {
+		to.mapping = c.modes.Mapping(columnType)
+		if to.mapping == nil && inKey {
 			return nil, fmt.Errorf("the key column %q of %q has a type without a mapping: set include.unknown.datatypes=true", from.Name, name)
 		} else if to.mapping == nil {
 			continue
 		}
 		schema := to.mapping.Schema
 		schema.Optional, schema.Default = !from.NotNull, to.mapping.Default(from.Default)
-		if to.schema = &schema; !inValue {
+		to.schema = &schema
+		if !inValue {
 			continue
 		}
 		if slices.ContainsFunc(t.fields, func(j int) bool { return t.columns[j].field == to.field }) {
@@ -148,7 +150,8 @@ func (t *table) parse(cells, old []pgoutput.Cell, onlyIdentity bool, arena *data
 				return nil, fmt.Errorf("read the column %q of %q: %w; column.exclude.list leaves it out", c.name, t.Table, err)
 			}
 		case onlyIdentity && !c.inIdentity && !c.schema.Optional:
-			if values[i] = c.schema.Default; values[i].IsNull() {
+			values[i] = c.schema.Default
+			if values[i].IsNull() {
 				values[i] = c.mapping.Zero
 			}
 		}

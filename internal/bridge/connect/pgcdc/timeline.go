@@ -40,7 +40,9 @@ func (h *history) append(dst []byte) []byte {
 	if h.timeline.ID == 0 {
 		return dst
 	}
-	for _, n := range [...]uint64{uint64(h.timeline.ID), uint64(h.timeline.Start), uint64(h.snapshotEnd), uint64(h.landmark.lsn), uint64(h.landmark.micros)} {
+	for _, n := range [...]uint64{
+		uint64(h.timeline.ID), uint64(h.timeline.Start), uint64(h.snapshotEnd), uint64(h.landmark.lsn), uint64(h.landmark.micros),
+	} {
 		dst = codec.AppendUvarint(dst, n)
 	}
 	return dst
@@ -181,6 +183,10 @@ func (c *connector) failoverFacts(slot *Slot) []plugin.Fact {
 	if !slot.Unguarded {
 		return nil
 	}
-	return []plugin.Fact{{Name: "failover", Text: "unsafe", Warning: fmt.Sprintf("the slot %q can get ahead of the database's standbys, so a failover "+
-		"may lose changes that the topics already hold: name the standbys' slots in PostgreSQL's synchronized_standby_slots", c.slot)}}
+	return []plugin.Fact{{
+		Name: "failover",
+		Text: "unsafe",
+		Warning: fmt.Sprintf("the slot %q can get ahead of the database's standbys, so a failover "+
+			"may lose changes that the topics already hold: name the standbys' slots in PostgreSQL's synchronized_standby_slots", c.slot),
+	}}
 }

@@ -127,7 +127,14 @@ type comparison struct {
 // says that another connector has read the tables that are not tracked, but for those just added.
 func (r *run) track(ctx context.Context, p *Publication, captured, added []Table, takenOver bool) (due []Table, err error) {
 	version := p.versionHash()
-	c := &comparison{run: r, p: p, added: added, old: map[identity]tracked{}, altered: r.at.system != 0 && version != r.at.publication, unexplained: map[identity]rewrite{}}
+	c := &comparison{
+		run:         r,
+		p:           p,
+		added:       added,
+		old:         map[identity]tracked{},
+		altered:     r.at.system != 0 && version != r.at.publication,
+		unexplained: map[identity]rewrite{},
+	}
 	for _, e := range r.at.tables {
 		c.old[e.identity()] = e
 	}
@@ -138,7 +145,8 @@ func (r *run) track(ctx context.Context, p *Publication, captured, added []Table
 		if err != nil {
 			return nil, err
 		}
-		if entries = append(entries, e); c.isDue(&e) {
+		entries = append(entries, e)
+		if c.isDue(&e) {
 			due = append(due, t)
 		}
 		for _, part := range p.Partitions[t.OID] {
@@ -148,7 +156,8 @@ func (r *run) track(ctx context.Context, p *Publication, captured, added []Table
 			if e, err = c.partition(ctx, part, isNew); err != nil {
 				return nil, err
 			}
-			if entries = append(entries, e); c.isDue(&e) {
+			entries = append(entries, e)
+			if c.isDue(&e) {
 				due = append(due, part)
 			}
 		}
@@ -169,7 +178,8 @@ func (p *Publication) versionHash() uint64 { return xxhash.Sum64String(p.Version
 // a transaction that is still running may have created and filled a table before that.
 func (c *comparison) moveHorizon() {
 	at := &c.at
-	widened := at.system == 0 || c.altered || slices.ContainsFunc(c.p.SchemasPublished, func(xid uint32) bool { return !precedes(xid, at.horizon) })
+	widened := at.system == 0 || c.altered ||
+		slices.ContainsFunc(c.p.SchemasPublished, func(xid uint32) bool { return !precedes(xid, at.horizon) })
 	if widened && (at.streamedFrom == 0 || precedes(at.streamedFrom, c.p.Unstarted)) {
 		at.streamedFrom = c.p.Unstarted
 	}
@@ -215,7 +225,8 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	case c.rekeyed(&old, e.key):
 		cause = rekeyedCause
 	default:
-		if cause, err = c.rewritten(ctx, t, &old); cause == "" && old.marks&requested != 0 {
+		cause, err = c.rewritten(ctx, t, &old)
+		if cause == "" && old.marks&requested != 0 {
 			return c.grant(t, old), false, err
 		} else if cause == "" {
 			return old, false, err
@@ -304,7 +315,8 @@ func (c *comparison) rekeyed(e *tracked, key uint32) bool {
 
 func (c *comparison) claim(e *tracked) (old tracked, known bool) {
 	old, known = c.old[e.identity()]
-	if delete(c.old, e.identity()); old.since <= c.at.lsn {
+	delete(c.old, e.identity())
+	if old.since <= c.at.lsn {
 		old.since = 0
 	}
 	if c.at.routedBefore <= c.at.lsn {
@@ -345,7 +357,8 @@ func (c *comparison) rewritten(ctx context.Context, t Table, e *tracked) (cause 
 	harmless := now.File == e.file || e.toast != 0 && now.Toast == e.toast
 	pending := c.rewrites[e.identity()]
 	if !harmless && pending.file != now.File {
-		if pending = (rewrite{file: now.File, before: c.p.End}); t.Readable {
+		pending = rewrite{file: now.File, before: c.p.End}
+		if t.Readable {
 			if pending.Sample, err = c.db.Sample(ctx, t, c.at.horizon); err != nil {
 				return "", err
 			}

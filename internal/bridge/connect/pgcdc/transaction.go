@@ -19,10 +19,15 @@ var (
 	boundaryKeySchema = &data.Schema{
 		Type: data.TypeStruct, Name: "io.debezium.connector.common.TransactionMetadataKey", Version: 1, Fields: []data.Field{field("id", text)},
 	}
-	boundarySchema = &data.Schema{Type: data.TypeStruct, Name: "io.debezium.connector.common.TransactionMetadataValue", Version: 1, Fields: []data.Field{
-		field("status", text), field("id", text), field("event_count", optionalNumber),
-		field("data_collections", &data.Schema{Type: data.TypeArray, Optional: true, Element: collectionSchema}), field("ts_ms", number),
-	}}
+	boundarySchema = &data.Schema{
+		Type:    data.TypeStruct,
+		Name:    "io.debezium.connector.common.TransactionMetadataValue",
+		Version: 1,
+		Fields: []data.Field{
+			field("status", text), field("id", text), field("event_count", optionalNumber),
+			field("data_collections", &data.Schema{Type: data.TypeArray, Optional: true, Element: collectionSchema}), field("ts_ms", number),
+		},
+	}
 )
 
 // transactionCounts counts the events of a transaction.
@@ -71,5 +76,6 @@ func (e *emitter) boundary(ctx context.Context, isEnd bool) error {
 	}
 	e.counts = transactionCounts{tables: e.counts.tables[:0]}
 	value := e.structOf(data.String(status), id, total, collections, data.Int(e.micros/1e3))
-	return e.emit(ctx, e.prefix+".transaction", data.Datum{Schema: boundaryKeySchema, Value: e.structOf(id)}, data.Datum{Schema: boundarySchema, Value: value}, nil)
+	return e.emit(ctx, e.prefix+".transaction", data.Datum{Schema: boundaryKeySchema, Value: e.structOf(id)},
+		data.Datum{Schema: boundarySchema, Value: value}, nil)
 }

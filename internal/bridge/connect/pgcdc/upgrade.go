@@ -58,7 +58,8 @@ type upgrade struct {
 // inspectUpgrade describes the database. objection is not empty if the position cannot continue there.
 func (r *run) inspectUpgrade(ctx context.Context) (u *upgrade, objection string, err error) {
 	u = &upgrade{}
-	switch u.slot, err = r.freeSlot(ctx); {
+	u.slot, err = r.freeSlot(ctx)
+	switch {
 	case err != nil:
 		return nil, "", err
 	case u.slot == nil:

@@ -72,7 +72,8 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 	case slot == nil:
 	case c.slotProblem(slot) != "":
 		problems = append(problems, plugin.Invalid("slot.name", "%s", c.slotProblem(slot)))
-	case slot.Reader != 0 && !(owner{connector: c.id, job: math.MaxUint64}).succeeds(slot.Application): // it may be the Debezium that is to be replaced
+	case slot.Reader != 0 && !(owner{connector: c.id, job: math.MaxUint64}).succeeds(slot.Application):
+		// It may be the Debezium that is to be replaced.
 		problems = append(problems, warning("slot.name", "%s", c.slotInUse(slot)))
 	}
 	p, err := c.describePublication(ctx, db)
@@ -108,7 +109,8 @@ func (c *connector) validateTables(ctx context.Context, db Database, p *Publicat
 		}
 		switch problem := c.tableProblem(p, owners, t); {
 		case problem == nil:
-			if captured++; captured > maxDescribedTables {
+			captured++
+			if captured > maxDescribedTables {
 				continue
 			}
 			d, err := db.Describe(ctx, t.OID)
@@ -135,7 +137,8 @@ func (c *connector) validateTables(ctx context.Context, db Database, p *Publicat
 	if captured == 0 && errs == nil {
 		warnings = append(warnings, warning("table.include.list", noTables))
 	} else if captured <= maxDescribedTables {
-		warnings = slices.Concat(c.columns.include.unmatched("column.include.list", columns), c.columns.exclude.unmatched("column.exclude.list", columns), warnings)
+		warnings = slices.Concat(c.columns.include.unmatched("column.include.list", columns),
+			c.columns.exclude.unmatched("column.exclude.list", columns), warnings)
 	}
 	problems := append(errs, warnings...)
 	return problems[:min(len(problems), maxTableProblems)]
@@ -163,7 +166,8 @@ func serverProblems(s Server) (problems []plugin.Problem) {
 
 func (c *connector) publicationProblem(p *Publication) *plugin.Problem {
 	if !p.Exists && c.publicationMode == "disabled" {
-		return new(plugin.Invalid("publication.name", "the publication %q does not exist: create it, or change publication.autocreate.mode", c.publication))
+		return new(plugin.Invalid("publication.name",
+			"the publication %q does not exist: create it, or change publication.autocreate.mode", c.publication))
 	}
 	return nil
 }
@@ -209,7 +213,8 @@ func creationWarning(p *Publication) plugin.Problem {
 func partitionWarnings(p *Publication, t Table) (warnings []string) {
 	for _, part := range p.Partitions[t.OID] {
 		if part.Unlogged {
-			warnings = append(warnings, fmt.Sprintf("the partition %s is unlogged or foreign, so its changes cannot be captured", part.PartitionName))
+			warnings = append(warnings,
+				fmt.Sprintf("the partition %s is unlogged or foreign, so its changes cannot be captured", part.PartitionName))
 		}
 	}
 	return warnings
@@ -286,7 +291,9 @@ func (c *connector) tableProblem(p *Publication, owners map[string]Table, t Tabl
 }
 
 // columnProblems returns warnings about a captured table.
-func (c *connector) columnProblems(ctx context.Context, catalog Catalog, name Table, d *Description) (problems []plugin.Problem, err error) {
+func (c *connector) columnProblems(
+	ctx context.Context, catalog Catalog, name Table, d *Description,
+) (problems []plugin.Problem, err error) {
 	t, err := c.newTable(ctx, catalog, name, d)
 	if err != nil {
 		return nil, err

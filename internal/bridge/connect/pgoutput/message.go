@@ -139,7 +139,8 @@ func (m *Message) decodeChange(r *reader) {
 	tag := r.byte()
 	m.OldIsFull = tag == 'O'
 	if m.Kind != Insert && (tag == 'K' || tag == 'O') {
-		if m.Old = r.row(m.Old); m.Kind == Delete {
+		m.Old = r.row(m.Old)
+		if m.Kind == Delete {
 			return
 		}
 		tag = r.byte()

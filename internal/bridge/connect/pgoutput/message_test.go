@@ -13,7 +13,8 @@ func TestUpdate(t *testing.T) {
 	if err := m.Decode([]byte(update)); err != nil {
 		t.Fatal(err)
 	}
-	if m.Kind != Update || m.Table != 7 || m.OldIsFull || string(m.Old[0].Text) != "1" || string(m.New[0].Text) != "2" || m.New[1].Text != nil || !m.New[2].Unchanged {
+	if m.Kind != Update || m.Table != 7 || m.OldIsFull || string(m.Old[0].Text) != "1" ||
+		string(m.New[0].Text) != "2" || m.New[1].Text != nil || !m.New[2].Unchanged {
 		t.Errorf("%+v", m)
 	}
 	for n := range len(update) {

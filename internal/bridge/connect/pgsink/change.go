@@ -66,7 +66,8 @@ func (w *writer) changeOf(ctx context.Context, r *plugin.SinkRecord) (change, er
 	if err != nil {
 		return c, err
 	}
-	if c.layout, err = w.layoutOf(ctx, to, fields, &c); err != nil || c.layout == nil {
+	c.layout, err = w.layoutOf(ctx, to, fields, &c)
+	if err != nil || c.layout == nil {
 		return c, err
 	}
 	return c, w.render(&c, fields)
@@ -81,7 +82,8 @@ func (w *writer) fieldsOf(r *plugin.SinkRecord, row data.Datum, action Action) (
 	if action == Truncate {
 		return nil, nil
 	}
-	if fields, err = w.appendKey(w.fields[:0], r, row); err != nil || action == Delete {
+	fields, err = w.appendKey(w.fields[:0], r, row)
+	if err != nil || action == Delete {
 		return fields, err
 	}
 	key := fields
@@ -95,7 +97,8 @@ func (w *writer) fieldsOf(r *plugin.SinkRecord, row data.Datum, action Action) (
 			fields = append(fields, field{name: name, Datum: value})
 		}
 	})
-	if w.fields = fields; !isObject || len(fields) == 0 {
+	w.fields = fields
+	if !isObject || len(fields) == 0 {
 		return nil, errNoFields
 	}
 	return fields, nil
@@ -211,7 +214,8 @@ func (w *writer) render(c *change, fields []field) (err error) {
 				return badRecord{fmt.Errorf("the row has a new key, and the event lacks the large value of %q: "+
 					"give the source table REPLICA IDENTITY FULL, and copy this row by hand", f.name)}
 			}
-			switch c.unsent = append(c.unsent, column); c.action {
+			c.unsent = append(c.unsent, column)
+			switch c.action {
 			case Insert:
 				return badRecord{fmt.Errorf("the event lacks the large value of %q, which insert.mode=insert needs: "+
 					"give the source table REPLICA IDENTITY FULL, or leave the field out", f.name)}
@@ -225,7 +229,8 @@ func (w *writer) render(c *change, fields []field) (err error) {
 			if w.text, err = w.appendText(w.text[:0], f.Datum, &l.table.Columns[column], c); err != nil {
 				return badRecord{fmt.Errorf("the field %q: %w", f.name, err)}
 			}
-			if c.values[column], c.present[column] = w.arena.Copy(w.text), 1; len(w.text) == 0 {
+			c.values[column], c.present[column] = w.arena.Copy(w.text), 1
+			if len(w.text) == 0 {
 				c.values[column] = []byte{}
 			}
 		}

@@ -20,7 +20,8 @@ type command []*Statement
 func commandsOf(statements []*Statement) (commands []command) {
 	parameters := 0
 	for _, s := range statements {
-		if parameters += len(s.Columns); !s.Joined || parameters > math.MaxUint16 { // the protocol's limit
+		parameters += len(s.Columns)
+		if !s.Joined || parameters > math.MaxUint16 { // the protocol's limit
 			commands, parameters = append(commands, nil), len(s.Columns)
 		}
 		commands[len(commands)-1] = append(commands[len(commands)-1], s)
@@ -54,7 +55,8 @@ func (c command) sql() string {
 	changed, parameters := map[uint32][]int{}, 0 // the statements by the OID of their table
 	for i, s := range c {
 		change, missing := s.sql(parameters)
-		if parameters += len(s.Columns); missing != "" {
+		parameters += len(s.Columns)
+		if missing != "" {
 			checks = append(checks, fmt.Sprintf("SELECT %d, '' WHERE EXISTS (%s)", i, missing))
 		}
 		if change == "" {

@@ -46,8 +46,13 @@ var supported = []plugin.Setting{
 
 	{Name: "insert.mode", Default: "insert", Values: []string{"insert", "upsert", "update"}, Common: true, Group: rows, Doc: "What a record does. `upsert` and `update` need a key."},
 	{
-		Name: "primary.key.mode", Aliases: []string{"pk.mode"}, Default: "none", Values: []string{"none", "record_key", "record_value", "kafka"}, Common: true, Group: rows,
-		Doc: "Where the key's columns come from. `kafka` is the topic, the partition and the offset.",
+		Name:    "primary.key.mode",
+		Aliases: []string{"pk.mode"},
+		Default: "none",
+		Values:  []string{"none", "record_key", "record_value", "kafka"},
+		Common:  true,
+		Group:   rows,
+		Doc:     "Where the key's columns come from. `kafka` is the topic, the partition and the offset.",
 	},
 	{Name: "primary.key.fields", Aliases: []string{"pk.fields"}, Type: plugin.List, Group: rows, Doc: "The fields of the key; the default is all. It names the column for a key that is not a struct, and the three for `kafka`."},
 	{Name: "delete.enabled", Type: plugin.Boolean, Default: "false", Common: true, Group: rows, Doc: "Tombstones and delete events delete their row. Otherwise they are skipped. It needs `record_key`."},
@@ -119,15 +124,25 @@ var positionColumns = []string{"__connect_topic", "__connect_partition", "__conn
 func newConnector(config *plugin.Config, host *plugin.Host, open func() Database) (plugin.Connector, error) {
 	isConfluent, basic := config.String("connector.class") == confluentClass, config.String("schema.evolution") == "basic"
 	c := &connector{
-		open: open, logger: host.Logger, owner: ownerName(host.Tenant, config.String("name")), format: config.String("table.name.format"), keepsDots: isConfluent,
-		keepsCase: config.Bool("quote.identifiers") || isConfluent && config.String("quote.sql.identifiers") == "always",
-		creates:   basic || config.Bool("auto.create"), evolves: basic || config.Bool("auto.evolve"),
-		action:  map[string]Action{"insert": Insert, "upsert": Upsert, "update": Update}[config.String("insert.mode")],
-		keyMode: config.String("primary.key.mode"), keyFields: config.List("primary.key.fields"),
-		deletes: config.Bool("delete.enabled"), truncates: config.Bool("truncate.enabled"),
-		include: config.List("field.include.list"), exclude: config.List("field.exclude.list"),
-		placeholder: config.String("unavailable.value.placeholder"), batchSize: int(config.Int("batch.size")),
-		rounds: config.Bool(roundingSetting), tolerant: config.String("errors.tolerance") == "all",
+		open:        open,
+		logger:      host.Logger,
+		owner:       ownerName(host.Tenant, config.String("name")),
+		format:      config.String("table.name.format"),
+		keepsDots:   isConfluent,
+		keepsCase:   config.Bool("quote.identifiers") || isConfluent && config.String("quote.sql.identifiers") == "always",
+		creates:     basic || config.Bool("auto.create"),
+		evolves:     basic || config.Bool("auto.evolve"),
+		action:      map[string]Action{"insert": Insert, "upsert": Upsert, "update": Update}[config.String("insert.mode")],
+		keyMode:     config.String("primary.key.mode"),
+		keyFields:   config.List("primary.key.fields"),
+		deletes:     config.Bool("delete.enabled"),
+		truncates:   config.Bool("truncate.enabled"),
+		include:     config.List("field.include.list"),
+		exclude:     config.List("field.exclude.list"),
+		placeholder: config.String("unavailable.value.placeholder"),
+		batchSize:   int(config.Int("batch.size")),
+		rounds:      config.Bool(roundingSetting),
+		tolerant:    config.String("errors.tolerance") == "all",
 	}
 	if c.keyMode == "kafka" && c.keyFields == nil {
 		c.keyFields = positionColumns
@@ -143,7 +158,8 @@ func newConnector(config *plugin.Config, host *plugin.Host, open func() Database
 	refuse(err != nil || c.zone == time.Local, "db.timezone", "must name a time zone, such as Europe/Oslo")
 	refuse(c.action != Insert && c.keyMode == "none", "primary.key.mode", "must not be none if insert.mode is upsert or update")
 	refuse(c.deletes && c.keyMode != "record_key", "delete.enabled", "needs primary.key.mode=record_key")
-	refuse(c.keyMode == "kafka" && len(c.keyFields) != len(positionColumns), "primary.key.fields", "must name the columns for the topic, the partition and the offset")
+	refuse(c.keyMode == "kafka" && len(c.keyFields) != len(positionColumns),
+		"primary.key.fields", "must name the columns for the topic, the partition and the offset")
 	refuse(strings.Contains(c.expand("", "", ""), "${"), "table.name.format", "knows only ${topic}, ${source.schema} and ${source.table}")
 	if open == nil {
 		c.open = func() Database { return newPool(endpoint, host, c.owner, c.schema, int(config.Int("tasks.max"))) }
@@ -153,7 +169,8 @@ func newConnector(config *plugin.Config, host *plugin.Host, open func() Database
 
 // tuningParameters are the parameters of a JDBC URL that have no effect here.
 var tuningParameters = []string{
-	"ApplicationName", "connectTimeout", "loginTimeout", "socketTimeout", "tcpKeepAlive", "prepareThreshold", "reWriteBatchedInserts", "stringtype",
+	"ApplicationName", "connectTimeout", "loginTimeout", "socketTimeout",
+	"tcpKeepAlive", "prepareThreshold", "reWriteBatchedInserts", "stringtype",
 }
 
 // parseURL also sets c.schema. Its errors do not quote the URL, which may hold a password.
@@ -166,7 +183,8 @@ func (c *connector) parseURL(config *plugin.Config) (*postgres.Endpoint, error) 
 	e := &postgres.Endpoint{Host: u.Hostname(), Port: 5432, Database: u.Path[1:], SSLMode: "prefer"}
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
-		if e.Port = uint16(port); err != nil {
+		e.Port = uint16(port)
+		if err != nil {
 			return nil, plugin.Invalid(setting, "has an invalid port")
 		}
 	}
@@ -213,7 +231,8 @@ func (c *connector) Validate(ctx context.Context) []plugin.Problem {
 	name, err := c.tableName("", "", "")
 	if err == nil {
 		var t *Table
-		if t, err = db.Describe(ctx, name); err == nil && t == nil {
+		t, err = db.Describe(ctx, name)
+		if err == nil && t == nil {
 			err = missingTable(name)
 		}
 	}

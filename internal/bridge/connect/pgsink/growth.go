@@ -60,7 +60,8 @@ func (o *orderedWriter) checkOvertaken(c *queued) {
 	case home < 0:
 	case o.hasGrown(c.record.Input) && c.origin.precedes(o.written[home]): // it has let others go ahead, or was late
 	default: // it may have been overtaken before the sink kept the order
-		if _, unforeseen := o.movedTo(&c.change, o.firstCounts[c.record.Input]); !unforeseen || o.began[home].Last.ID.Time <= c.record.EntryID.Time {
+		_, unforeseen := o.movedTo(&c.change, o.firstCounts[c.record.Input])
+		if !unforeseen || o.began[home].Last.ID.Time <= c.record.EntryID.Time {
 			return
 		}
 	}

@@ -42,13 +42,15 @@ func (c *connector) fold(name string) string {
 
 // CheckTopics implements plugin.TopicChecker. Topics that go to one table by mistake would overwrite each other's rows.
 func (c *connector) CheckTopics(names []string) error {
-	if c.topics = names; !strings.Contains(c.format, "${") {
+	c.topics = names
+	if !strings.Contains(c.format, "${") {
 		return nil
 	}
 	first := map[string]string{}
 	for _, name := range names {
 		if other, taken := first[c.fold(name)]; taken && other != name {
-			return plugin.Invalid("table.name.format", "the topics %q and %q differ only in case, and would go to one table: %s, or give each its own connector", other, name, c.howToKeepCase())
+			return plugin.Invalid("table.name.format", "the topics %q and %q differ only in case, and would go to one table: %s, or give each its own connector",
+				other, name, c.howToKeepCase())
 		}
 		first[c.fold(name)] = name
 	}
@@ -248,7 +250,9 @@ func (w *writer) tableFor(ctx context.Context, name Name, fields []field, c *cha
 		return nil, missingTable(name)
 	}
 	if i := lacks(t); i >= 0 {
-		return nil, badRecord{fmt.Errorf("the table %s has no column %q: add it, leave the field out, or set auto.evolve=true and send records with schemas", name.sql(), fields[i].name)}
+		return nil, badRecord{
+			fmt.Errorf("the table %s has no column %q: add it, leave the field out, or set auto.evolve=true and send records with schemas", name.sql(), fields[i].name),
+		}
 	}
 	w.tables[name] = t
 	return t, nil
@@ -277,7 +281,8 @@ func (w *writer) extend(ctx context.Context, name Name, t *Table, fields []field
 		if slices.ContainsFunc(columns, func(c NewColumn) bool { return c.Name == column.Name }) {
 			return nil, w.sameColumn(column.Name)
 		}
-		if columns = append(columns, column); f.inKey {
+		columns = append(columns, column)
+		if f.inKey {
 			key = append(key, column.Name)
 		}
 	}

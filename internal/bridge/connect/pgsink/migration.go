@@ -72,7 +72,8 @@ func (w *writer) checkCurrent(ctx context.Context, t *Table) error {
 func (w *writer) outdatedNotNull(c *change, refusal error) string {
 	const notNullViolation = "23502"
 	answer, ok := errors.AsType[*pgconn.PgError](refusal)
-	if !ok || !c.captured || c.action == Delete || postgres.Code(refusal) != notNullViolation || answer.TableName != c.layout.table.Name.Table || w.include != nil || w.exclude != nil {
+	if !ok || !c.captured || c.action == Delete || postgres.Code(refusal) != notNullViolation ||
+		answer.TableName != c.layout.table.Name.Table || w.include != nil || w.exclude != nil {
 		return ""
 	}
 	if column := w.columnOf(c.layout.table, answer.ColumnName); column < 0 || slices.Contains(c.layout.key, column) {

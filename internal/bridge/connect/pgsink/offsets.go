@@ -127,7 +127,8 @@ func (w *writer) positionsAfter(changes []change, endsPoll bool) []plugin.Positi
 	}
 	for input := range next {
 		if at, polled := &next[input], w.task.Polled(input); endsPoll && polled > at.Offset && !w.isQueued(input, at.Offset) {
-			if at.Offset = polled; !w.task.LastRead(input).IsZero() {
+			at.Offset = polled
+			if !w.task.LastRead(input).IsZero() {
 				at.Last = w.task.LastRead(input)
 			}
 		}

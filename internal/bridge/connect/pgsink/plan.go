@@ -159,7 +159,8 @@ func (p *planner) group(t *pending, changes []change) {
 func (t *pending) statementFor(c *change) *Statement {
 	s := &Statement{Action: c.action, Table: t.table, Key: t.key, Unsent: c.unsent}
 	if c.action == Delete {
-		s.Guards = slices.DeleteFunc(c.layout.guards(c.captured), func(g Cascade) bool { return g.isFilled() && !g.isReadable() }) // see checkCascades
+		// See checkCascades.
+		s.Guards = slices.DeleteFunc(c.layout.guards(c.captured), func(g Cascade) bool { return g.isFilled() && !g.isReadable() })
 	}
 	for column, isSet := range c.present {
 		if isSet == 1 {

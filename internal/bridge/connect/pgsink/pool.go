@@ -28,7 +28,13 @@ type pool struct {
 
 func newPool(endpoint *postgres.Endpoint, host *plugin.Host, owner, schema string, size int) *pool {
 	const maxConnections = 64
-	p := &pool{endpoint: endpoint, host: host, owner: owner, offsets: Name{schema, postgres.OffsetsTable}, places: make(chan *postgres.Conn, min(max(size, 1), maxConnections))}
+	p := &pool{
+		endpoint: endpoint,
+		host:     host,
+		owner:    owner,
+		offsets:  Name{schema, postgres.OffsetsTable},
+		places:   make(chan *postgres.Conn, min(max(size, 1), maxConnections)),
+	}
 	for range cap(p.places) {
 		p.places <- nil
 	}
@@ -128,7 +134,8 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 			}
 		}
 		results, err := conn.Driver.ExecBatch(ctx, batch).ReadAll()
-		if done := len(slices.DeleteFunc(results, func(r *pgconn.Result) bool { return r.Err != nil })); postgres.Code(err) != "" && done < len(commands) && len(commands[done]) == 1 {
+		done := len(slices.DeleteFunc(results, func(r *pgconn.Result) bool { return r.Err != nil }))
+		if postgres.Code(err) != "" && done < len(commands) && len(commands[done]) == 1 {
 			return commands[done][0].failure(postgres.Classify(err))
 		} else if err != nil {
 			return postgres.Classify(err)

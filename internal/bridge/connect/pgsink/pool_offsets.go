@@ -25,7 +25,8 @@ func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error)
 				"next_offset bigint NOT NULL, fingerprint text, partitions integer, tables regclass[], PRIMARY KEY (connector, topic_id, partition))")
 		}
 		rows, err := conn.Query(ctx, "SELECT FROM pg_catalog.pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'tables'", p.offsets.sql())
-		if altered = err == nil && len(rows) == 0; altered { // other sinks would queue behind a long wait for the lock
+		altered = err == nil && len(rows) == 0
+		if altered { // other sinks would queue behind a long wait for the lock
 			err = conn.Run(ctx, "SET LOCAL lock_timeout = '2s'; "+p.addFingerprints())
 		}
 		return err
@@ -52,7 +53,8 @@ func (p *pool) rowsOf(ctx context.Context, conn *postgres.Conn, owner string, pa
 		owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, byName)
 	for i := 0; i < len(rows) && err == nil; i++ {
 		row := OffsetRow{Position: plugin.ParsePosition(rows[i].Int(1), rows[i][2])}
-		if row.TopicID, err = uuid.Parse(rows[i][0]); row.TopicID == partition.TopicID {
+		row.TopicID, err = uuid.Parse(rows[i][0])
+		if row.TopicID == partition.TopicID {
 			return []OffsetRow{row}, nil
 		}
 		all = append(all, row)
@@ -85,7 +87,8 @@ func (p *pool) openRows(ctx context.Context, conn *postgres.Conn, owner string, 
 	if err := p.insert(ctx, conn, owner, partition); err != nil {
 		return nil, err
 	}
-	if rows, err = p.rowsOf(ctx, conn, owner, partition); err == nil && rows == nil {
+	rows, err = p.rowsOf(ctx, conn, owner, partition)
+	if err == nil && rows == nil {
 		err = errors.New("an offset was not stored")
 	}
 	return rows, err
@@ -115,12 +118,15 @@ func (p *pool) addFirstCounts(ctx context.Context, conn *postgres.Conn, owner st
 const whereEarlier = " WHERE connector = $1 AND topic_id <> $2 AND topic = $3"
 
 // findReplaced returns Offsets.Replaced.
-func (p *pool) findReplaced(ctx context.Context, conn *postgres.Conn, owner string, partitions []plugin.Partition) (replaced []int, _ error) {
+func (p *pool) findReplaced(
+	ctx context.Context, conn *postgres.Conn, owner string, partitions []plugin.Partition,
+) (replaced []int, _ error) {
 	for i, partition := range partitions {
 		if partition.Number != 0 || partition.Mirrored {
 			continue
 		}
-		rows, err := conn.Query(ctx, "SELECT 1 FROM "+p.offsets.sql()+whereEarlier+" AND next_offset > 0", owner, uuid.UUID(partition.TopicID), partition.Topic)
+		rows, err := conn.Query(ctx, "SELECT 1 FROM "+p.offsets.sql()+whereEarlier+" AND next_offset > 0",
+			owner, uuid.UUID(partition.TopicID), partition.Topic)
 		if err != nil {
 			return nil, err
 		}
@@ -146,7 +152,8 @@ func (p *pool) MarkStale(ctx context.Context, owner, topic string, cause Stalene
 
 // findMarks returns Offsets.Stale.
 func (p *pool) findMarks(ctx context.Context, conn *postgres.Conn, owner string) (map[string]Staleness, error) {
-	rows, err := conn.Query(ctx, "SELECT topic, min(-partition) FROM "+p.offsets.sql()+" WHERE connector = $1 AND partition < 0 GROUP BY 1", owner)
+	rows, err := conn.Query(ctx, "SELECT topic, min(-partition) FROM "+p.offsets.sql()+
+		" WHERE connector = $1 AND partition < 0 GROUP BY 1", owner)
 	marks := map[string]Staleness{}
 	for _, r := range rows {
 		marks[r[0]] = Staleness(r.Int(1))

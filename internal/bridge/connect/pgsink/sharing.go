@@ -44,7 +44,8 @@ func (p *pool) describeSharing(ctx context.Context, conn *postgres.Conn, t *Tabl
 	for i := range t.Cascades {
 		c, conditions := &t.Cascades[i], []string{"false"}
 		for _, r := range schemas {
-			conditions = append(conditions, fmt.Sprintf(fillsCondition, Name{r[0], postgres.OffsetsTable}.sql(), postgres.Literal(p.owner), c.OID, postgres.Literal(c.From.Table)))
+			conditions = append(conditions, fmt.Sprintf(fillsCondition, Name{r[0], postgres.OffsetsTable}.sql(),
+				postgres.Literal(p.owner), c.OID, postgres.Literal(c.From.Table)))
 		}
 		c.SharedIf = "(" + strings.Join(conditions, " OR ") + ")"
 		rows, err := conn.Query(ctx, "SELECT "+c.SharedIf)

@@ -71,7 +71,8 @@ func (w *writer) openCopies(marks map[string]Staleness) {
 	for input, p := range w.partitions {
 		s := readCopyState(p.State)
 		w.copies = append(w.copies, s)
-		if s.stale = cmp.Or(s.stale, marks[p.Topic]); s.stale != notStale {
+		s.stale = cmp.Or(s.stale, marks[p.Topic])
+		if s.stale != notStale {
 			w.task.Warn(s.stale.problem(p.Topic))
 		}
 		w.setCopy(input, s)

@@ -73,7 +73,8 @@ func (w *writer) writeInOrder(ctx context.Context) error {
 	o := &orderedWriter{writer: w, ordering: ordering, began: slices.Clone(w.stored), written: make([]origin, len(w.partitions))}
 	for wait := time.Duration(0); ; {
 		err := o.read(ctx, wait)
-		if wait = 0; err == nil {
+		wait = 0
+		if err == nil {
 			wait, err = o.step(ctx)
 		}
 		if errors.Is(err, ErrAltered) {
@@ -81,11 +82,13 @@ func (w *writer) writeInOrder(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if o.reportHold(); w.task.Reserve(o.dropWritten()) {
+		o.reportHold()
+		if w.task.Reserve(o.dropWritten()) {
 			continue
 		}
 		w.rewind()
-		if o.doublings = 0; o.held.record != nil { // read would not wait, since it has the dropped records to return
+		o.doublings = 0
+		if o.held.record != nil { // read would not wait, since it has the dropped records to return
 			if err := w.task.Sleep(ctx, wait); err != nil {
 				return err
 			}

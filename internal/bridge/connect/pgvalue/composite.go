@@ -25,7 +25,13 @@ func (m *Modes) array(element *Type) *Mapping {
 	parse := func(text []byte, arena *data.Arena) (data.Value, error) {
 		return parseArray(text, delimiters, inner.Parse, arena)
 	}
-	return &Mapping{Schema: data.Schema{Type: data.TypeArray, Element: &inner.Schema}, Parse: parse, Zero: data.Array(nil), DropsZeros: inner.DropsZeros, computed: noDefault}
+	return &Mapping{
+		Schema:     data.Schema{Type: data.TypeArray, Element: &inner.Schema},
+		Parse:      parse,
+		Zero:       data.Array(nil),
+		DropsZeros: inner.DropsZeros,
+		computed:   noDefault,
+	}
 }
 
 // delimiter separates the items in an array of the type.
@@ -56,7 +62,8 @@ func parseArray(text []byte, delimiters string, parse Parser, arena *data.Arena)
 		}
 		if !item.IsNull() {
 			var err error
-			if item, err = parse(item.Bytes(), arena); errors.Is(err, ErrMonths) {
+			item, err = parse(item.Bytes(), arena)
+			if errors.Is(err, ErrMonths) {
 				inexact = err
 			} else if err != nil {
 				return data.Value{}, err

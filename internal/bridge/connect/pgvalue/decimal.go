@@ -31,12 +31,18 @@ func (m *Modes) numeric(modifier int32) *Mapping {
 		return newMapping(data.TypeString, "", decimalString(0), "0")
 	case isFixed:
 		mapping := fixedDecimal(scale)
-		mapping.Schema.Parameters = append(mapping.Schema.Parameters, data.Parameter{Name: data.PrecisionParameter, Value: strconv.Itoa(precision)})
+		mapping.Schema.Parameters = append(mapping.Schema.Parameters, data.Parameter{
+			Name:  data.PrecisionParameter,
+			Value: strconv.Itoa(precision),
+		})
 		return mapping
 	}
 	mapping := newMapping(data.TypeStruct, variableDecimalName, parseVariableDecimal, "0")
 	mapping.Schema.Doc = "Variable scaled decimal"
-	mapping.Schema.Fields = []data.Field{{Name: "scale", Schema: &data.Schema{Type: data.TypeInt32}}, {Name: "value", Schema: &data.Schema{Type: data.TypeBytes}}}
+	mapping.Schema.Fields = []data.Field{
+		{Name: "scale", Schema: &data.Schema{Type: data.TypeInt32}},
+		{Name: "value", Schema: &data.Schema{Type: data.TypeBytes}},
+	}
 	return mapping
 }
 
@@ -89,7 +95,8 @@ func unscaled(text []byte, scale int, arena *data.Arena) (data.Value, error) {
 	text, negative := bytes.CutPrefix(text, []byte("-"))
 	whole, fraction, _ := bytes.Cut(text, []byte("."))
 	var room [2 * int64Digits]byte
-	digits := append(append(append(room[:0], '0'), whole[:max(len(whole)+min(scale, 0), 0)]...), fraction[:min(len(fraction), max(scale, 0))]...)
+	digits := append(append(append(room[:0], '0'), whole[:max(len(whole)+min(scale, 0), 0)]...),
+		fraction[:min(len(fraction), max(scale, 0))]...)
 	for range scale - len(fraction) {
 		digits = append(digits, '0')
 	}

@@ -215,10 +215,15 @@ func (m *Modes) binary(parse Parser) *Mapping {
 	default:
 		return &Mapping{Schema: data.Schema{Type: data.TypeBytes}, Parse: parse, Zero: data.Bytes(nil), computed: noDefault}
 	}
-	return &Mapping{Schema: data.Schema{Type: data.TypeString}, Zero: data.String(""), computed: noDefault, Parse: func(text []byte, arena *data.Arena) (data.Value, error) {
-		v, err := parse(text, arena)
-		return data.StringOf(encode(nil, v.Bytes())), err
-	}}
+	return &Mapping{
+		Schema:   data.Schema{Type: data.TypeString},
+		Zero:     data.String(""),
+		computed: noDefault,
+		Parse: func(text []byte, arena *data.Arena) (data.Value, error) {
+			v, err := parse(text, arena)
+			return data.StringOf(encode(nil, v.Bytes())), err
+		},
+	}
 }
 
 // noDefault, as Mapping.computed, means that a schema of the type shows no default at all.

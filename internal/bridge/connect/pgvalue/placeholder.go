@@ -75,7 +75,12 @@ func untypedPlaceholders(text string) []data.Value {
 	for _, item := range all[:3] {
 		all = append(all, data.Array([]data.Value{item}))
 	}
-	for _, element := range []data.Schema{{Type: data.TypeString, Name: uuidName}, {Type: data.TypeInt64}, {Type: data.TypeFloat64}, {Type: data.TypeBoolean}} {
+	for _, element := range []data.Schema{
+		{Type: data.TypeString, Name: uuidName},
+		{Type: data.TypeInt64},
+		{Type: data.TypeFloat64},
+		{Type: data.TypeBoolean},
+	} {
 		all = append(all, data.Array(placeholderItems(&element, text)))
 	}
 	return all

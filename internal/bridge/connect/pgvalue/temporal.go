@@ -32,9 +32,16 @@ const (
 
 // units has the unit of each logical type that counts time since midnight or since 1970.
 var units = map[string]time.Duration{
-	data.TimeName: time.Millisecond, milliTimeName: time.Millisecond, microTimeName: time.Microsecond, nanoTimeName: time.Nanosecond,
-	data.TimestampName: time.Millisecond, milliTimestampName: time.Millisecond, microTimestampName: time.Microsecond, nanoTimestampName: time.Nanosecond,
-	data.AvroMicrosName: time.Microsecond, data.AvroLocalMicrosName: time.Microsecond,
+	data.TimeName:            time.Millisecond,
+	milliTimeName:            time.Millisecond,
+	microTimeName:            time.Microsecond,
+	nanoTimeName:             time.Nanosecond,
+	data.TimestampName:       time.Millisecond,
+	milliTimestampName:       time.Millisecond,
+	microTimestampName:       time.Microsecond,
+	nanoTimestampName:        time.Nanosecond,
+	data.AvroMicrosName:      time.Microsecond,
+	data.AvroLocalMicrosName: time.Microsecond,
 }
 
 // Debezium's values for infinity and -infinity. Timestamps in finer units have the limits of int64.
@@ -273,7 +280,8 @@ func (s *scanner) interval() (parts interval) {
 			s.failed = true
 			break
 		}
-		if s.text = s.text[1:]; designators[i] == 'S' {
+		s.text = s.text[1:]
+		if designators[i] == 'S' {
 			n = n*1e6 + fraction.Microseconds()
 		}
 		parts[first+i] = sign * n

@@ -17,13 +17,34 @@ import (
 
 // logicalColumns has the column types of logical types.
 var logicalColumns = map[string]string{
-	data.DateName: "date", dateName: "date", isoDateName: "date",
-	data.TimeName: "time", milliTimeName: "time", microTimeName: "time", nanoTimeName: "time", isoTimeName: "time", zonedTimeName: "timetz",
-	data.TimestampName: "timestamp", milliTimestampName: "timestamp", microTimestampName: "timestamp", nanoTimestampName: "timestamp",
-	isoTimestampName: "timestamp", zonedTimestampName: "timestamptz", durationName: "interval", intervalName: "interval",
-	data.AvroMicrosName: "timestamp", data.AvroLocalMicrosName: "timestamp",
-	data.DecimalName: "numeric", variableDecimalName: "numeric",
-	JSONName: "jsonb", uuidName: "uuid", xmlName: "xml", tsvectorName: "tsvector", bitsName: "varbit", bitStringName: "varbit", pointName: "point",
+	data.DateName:            "date",
+	dateName:                 "date",
+	isoDateName:              "date",
+	data.TimeName:            "time",
+	milliTimeName:            "time",
+	microTimeName:            "time",
+	nanoTimeName:             "time",
+	isoTimeName:              "time",
+	zonedTimeName:            "timetz",
+	data.TimestampName:       "timestamp",
+	milliTimestampName:       "timestamp",
+	microTimestampName:       "timestamp",
+	nanoTimestampName:        "timestamp",
+	isoTimestampName:         "timestamp",
+	zonedTimestampName:       "timestamptz",
+	durationName:             "interval",
+	intervalName:             "interval",
+	data.AvroMicrosName:      "timestamp",
+	data.AvroLocalMicrosName: "timestamp",
+	data.DecimalName:         "numeric",
+	variableDecimalName:      "numeric",
+	JSONName:                 "jsonb",
+	uuidName:                 "uuid",
+	xmlName:                  "xml",
+	tsvectorName:             "tsvector",
+	bitsName:                 "varbit",
+	bitStringName:            "varbit",
+	pointName:                "point",
 }
 
 var plainColumns = [...]string{
@@ -57,7 +78,8 @@ var mayBeEmpty = []string{"xml", "tsvector", "varbit", ""}
 func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	v := d.Value
 	if d.Schema != nil && d.Schema.Name != "" && !keepsRawValue(v, column) {
-		if v.Kind() == data.KindString && v.Text() == "" && logicalColumns[d.Schema.Name] == column.Name && !slices.Contains(mayBeEmpty, column.Name) {
+		if v.Kind() == data.KindString && v.Text() == "" &&
+			logicalColumns[d.Schema.Name] == column.Name && !slices.Contains(mayBeEmpty, column.Name) {
 			return nil, errors.New("the value is empty, as a null is in Protobuf if the source's converter has optional.for.nullables=false")
 		}
 		if text, known := appendLogical(dst, d, column); known {
@@ -151,7 +173,8 @@ func appendLogical(dst []byte, d data.Datum, column *Type) ([]byte, bool) {
 
 // appendInstant appends t, or an infinity if the count n, which t comes from, is last or first.
 func appendInstant(dst []byte, n, last, first int64, t time.Time, layout string) []byte {
-	switch t = t.UTC(); {
+	t = t.UTC()
+	switch {
 	case n >= last:
 		return append(dst, "infinity"...)
 	case n <= first:
@@ -205,7 +228,8 @@ func appendArray(dst []byte, d data.Datum, element *Type) (_ []byte, err error) 
 		if i > 0 {
 			dst = append(dst, element.delimiter())
 		}
-		switch item.Value = v; {
+		item.Value = v
+		switch {
 		case v.IsNull():
 			dst = append(dst, "NULL"...)
 		case v.Kind() == data.KindArray && !strings.HasPrefix(element.Name, "json"):
@@ -246,7 +270,8 @@ func appendHstore(dst []byte, d data.Datum) (_ []byte, err error) {
 		return nil, errors.New("an hstore takes only an object whose values are strings or null")
 	}
 	for _, key := range slices.Sorted(maps.Keys(pairs)) {
-		if dst = append(appendQuoted(dst, key), "=>"...); pairs[key] == nil {
+		dst = append(appendQuoted(dst, key), "=>"...)
+		if pairs[key] == nil {
 			dst = append(dst, "NULL,"...)
 		} else {
 			dst = append(appendQuoted(dst, *pairs[key]), ',')

@@ -62,7 +62,12 @@ func (e *Endpoint) Connect(ctx context.Context, host *plugin.Host, parameters ma
 	config := base.Copy()
 	config.Host, config.Port, config.Database, config.User, config.Password = e.Host, e.Port, e.Database, e.User, e.Password
 	config.MaxProtocolMessageBodyLen = MaxMessageBytes
-	config.RuntimeParams = map[string]string{"client_encoding": "UTF8", "DateStyle": "ISO", "TimeZone": "UTC", "standard_conforming_strings": "on"}
+	config.RuntimeParams = map[string]string{
+		"client_encoding":             "UTF8",
+		"DateStyle":                   "ISO",
+		"TimeZone":                    "UTC",
+		"standard_conforming_strings": "on",
+	}
 	maps.Copy(config.RuntimeParams, parameters)
 	// The host's dialer resolves the name, so that it checks the address that it connects to.
 	address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
@@ -90,7 +95,8 @@ func (e *Endpoint) Connect(ctx context.Context, host *plugin.Host, parameters ma
 	} else if dialing, ok := errors.AsType[*net.OpError](first); ok {
 		first = dialing.Err
 	}
-	if err = fmt.Errorf("connect to PostgreSQL at %s: %w", address, first); errors.Is(err, egress.ErrRefused) {
+	err = fmt.Errorf("connect to PostgreSQL at %s: %w", address, first)
+	if errors.Is(err, egress.ErrRefused) {
 		return nil, err
 	}
 	return nil, plugin.Temporary(err)
@@ -107,7 +113,8 @@ func (e *Endpoint) attempts(host *plugin.Host) ([]*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the root certificate: %w", err)
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(text) {
 			return nil, errors.New("the root certificate's file holds no certificate in PEM format")
 		}
 	}

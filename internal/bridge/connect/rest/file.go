@@ -32,7 +32,8 @@ func ParseFile(content []byte) (file Create, _ error) {
 	case startOfJSON.MatchString(text):
 		file, err = parseJSON([]byte(text))
 	default:
-		if file.Config, err = properties.Parse(text); strings.ContainsAny(file.Config["connector.class"], `"'`) {
+		file.Config, err = properties.Parse(text)
+		if strings.ContainsAny(file.Config["connector.class"], `"'`) {
 			err = errors.New("connector.class is in quotes, which in properties are part of a value: remove them from all values")
 		}
 	}

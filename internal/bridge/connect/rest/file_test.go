@@ -62,7 +62,11 @@ func TestParseFile(t *testing.T) {
 			t.Errorf("%q: got %v, want %s and no value", text, err, want)
 		}
 	}
-	for text, state := range map[string]string{"name=n ": "", `{"name":"n"}`: "", `{"name":"n","initial_state":"STOPPED","config":{}}`: Stopped} {
+	for text, state := range map[string]string{
+		"name=n ":      "",
+		`{"name":"n"}`: "",
+		`{"name":"n","initial_state":"STOPPED","config":{}}`: Stopped,
+	} {
 		if got, err := ParseFile([]byte(text)); err != nil || got.Name != "n" || got.InitialState != state {
 			t.Errorf("%q: got %+v, %v", text, got, err)
 		}

@@ -77,7 +77,8 @@ func (p Patch) ApplyTo(old Config) Config {
 	c := Config{}
 	maps.Copy(c, old)
 	for name, value := range p {
-		if delete(c, name); value != nil {
+		delete(c, name)
+		if value != nil {
 			c[name] = *value
 		}
 	}

@@ -148,7 +148,14 @@ func parseTag(text string) (t tag, ok bool) {
 
 // tag returns the tag of the batch's objects.
 func (in *intent) tag(connector string, p *plugin.Partition) tag {
-	t := tag{topic: fmt.Sprintf("%x", p.TopicID), connector: url.PathEscape(connector), end: in.End, clock: in.Clock, first: in.End, evidence: in.Evidence}
+	t := tag{
+		topic:     fmt.Sprintf("%x", p.TopicID),
+		connector: url.PathEscape(connector),
+		end:       in.End,
+		clock:     in.Clock,
+		first:     in.End,
+		evidence:  in.Evidence,
+	}
 	for _, offset := range in.names {
 		t.first, t.last = min(t.first, offset), max(t.last, offset)
 	}
@@ -183,7 +190,8 @@ func (b *batch) upload(ctx context.Context, task plugin.SinkTask, to Bucket, tag
 		return to.Upload(ctx, bucket.Upload{Key: f.key, Tag: tag, Content: r})
 	})
 	if errors.Is(err, bucket.ErrExists) { // the object has no tag, or another upload has been faster, perhaps of the same intent
-		if found, err = to.Tag(ctx, f.key); err == nil && found != tag {
+		found, err = to.Tag(ctx, f.key)
+		if err == nil && found != tag {
 			return f.takenError()
 		}
 	}

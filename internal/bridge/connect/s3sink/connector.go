@@ -105,7 +105,8 @@ type s3 struct{ target *bucket.Target }
 
 func openS3(c *plugin.Config, host *plugin.Host) (Bucket, error) {
 	keys := bucket.Credentials{AccessKey: c.String("aws.access.key.id"), SecretKey: c.String("aws.secret.access.key")}
-	if keys.Role = keys == (bucket.Credentials{}); keys.Role && !host.NodeCredentials {
+	keys.Role = keys == (bucket.Credentials{})
+	if keys.Role && !host.NodeCredentials {
 		return nil, plugin.Invalid("aws.access.key.id", "is required, unless the server's setting connect.node-credentials allows the node's role")
 	}
 	dial, err := host.Proxied("s3.proxy.url", c.String("s3.proxy.url"), c.String("s3.proxy.user"), c.String("s3.proxy.password"))

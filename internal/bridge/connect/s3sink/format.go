@@ -50,7 +50,8 @@ func formatOf(c *plugin.Config) (f format, err error) {
 	default:
 		f.Extension = ".json"
 	}
-	if f.Gzip = c.String("s3.compression.type") == "gzip"; f.Gzip {
+	f.Gzip = c.String("s3.compression.type") == "gzip"
+	if f.Gzip {
 		f.Extension += ".gz"
 	}
 	return f, nil
@@ -77,8 +78,11 @@ func (cache tables) of(schema *data.Schema, f *format) (t table, err error) {
 	}
 	if key.avro {
 		t.columns, err = convert.AvroSchema(schema)
-	} else if t.Table, err = parquetfile.NewTable(schema, f.Logical); err == nil {
-		t.columns = t.Columns()
+	} else {
+		t.Table, err = parquetfile.NewTable(schema, f.Logical)
+		if err == nil {
+			t.columns = t.Columns()
+		}
 	}
 	if err != nil {
 		return table{}, err
@@ -94,11 +98,13 @@ func (cache tables) of(schema *data.Schema, f *format) (t table, err error) {
 func (f *format) appendValue(dst []byte, value data.Datum, cache tables) (_ []byte, t table, err error) {
 	switch kind := value.Value.Kind(); {
 	case f.Codec != "":
-		if t, err = cache.of(value.Schema, f); err == nil {
+		t, err = cache.of(value.Schema, f)
+		if err == nil {
 			dst, err = t.AppendRow(dst, value.Value)
 		}
 	case f.AvroCodec != "":
-		if t, err = cache.of(value.Schema, f); err == nil {
+		t, err = cache.of(value.Schema, f)
+		if err == nil {
 			dst, err = appendAvroRow(dst, value)
 		}
 	case f.Separator == "":

@@ -18,7 +18,9 @@ func typed(name string, t data.Type) *data.Schema {
 }
 
 func rowOf(fields []data.Field, values ...data.Value) plugin.Record {
-	return plugin.Record{Value: data.Datum{Schema: &data.Schema{Type: data.TypeStruct, Name: "db-1.t.Value", Fields: fields}, Value: data.Struct(values)}}
+	return plugin.Record{
+		Value: data.Datum{Schema: &data.Schema{Type: data.TypeStruct, Name: "db-1.t.Value", Fields: fields}, Value: data.Struct(values)},
+	}
 }
 
 func TestTimeFieldsOfEveryUnit(t *testing.T) {
@@ -73,7 +75,8 @@ func TestAvroFile(t *testing.T) {
 		task.Add(0, event(0, "no schema"))
 		err := m.run(t, task, "format.class="+formatAvro, "avro.codec="+codec, "flush.size=2")
 		sized := func(text string) string { return string(binary.AppendVarint(nil, int64(len(text)))) + text }
-		want := "Obj\x01\x04" + sized("avro.schema") + sized(schema) + sized("avro.codec") + sized(codec) + "\x00" + marker + "\x04" + block + marker
+		want := "Obj\x01\x04" + sized("avro.schema") + sized(schema) + sized("avro.codec") + sized(codec) +
+			"\x00" + marker + "\x04" + block + marker
 		if got := m.files["topics/t/partition=0/t+0+0000000000.avro"]; got != want || len(task.Rejected[0]) != 1 || err != nil {
 			t.Errorf("%s: got %q, want %q; rejected %v: %v", codec, got, want, task.Rejected, err)
 		}

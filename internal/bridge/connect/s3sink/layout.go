@@ -92,7 +92,8 @@ func (l *layout) setTime(c *plugin.Config) {
 
 // prepare sets the fields that are not stored.
 func (l *layout) prepare() (err error) {
-	if l.zone, err = time.LoadLocation(l.Zone); err != nil || l.Zone == "Local" { // nodes may differ in their local zone
+	l.zone, err = time.LoadLocation(l.Zone)
+	if err != nil || l.Zone == "Local" { // nodes may differ in their local zone
 		return plugin.Invalid("timezone", "must be the name of a time zone, such as UTC or Europe/Berlin")
 	}
 	if l.pattern, err = parsePattern(strings.Trim(l.Pattern, "/")); err != nil {
@@ -220,7 +221,8 @@ func (l *layout) appendDirectory(dst []byte, r *plugin.SinkRecord, partition int
 // key returns the name of a file. It has the partition's own topic, so that the files of two topics
 // that a transform has given one name cannot replace each other.
 func (l *layout) key(directory string, p *plugin.Partition, first int64) string {
-	return fmt.Sprintf("%s%s%s%d%s%0*d%s", directory, appendEscaped(nil, p.Topic), l.Delimiter, p.Number, l.Delimiter, l.Digits, first, l.Format.Extension)
+	return fmt.Sprintf("%s%s%s%d%s%0*d%s",
+		directory, appendEscaped(nil, p.Topic), l.Delimiter, p.Number, l.Delimiter, l.Digits, first, l.Format.Extension)
 }
 
 // topicDirectory returns the start of a file's key that does not depend on the partitioner, with a final slash.

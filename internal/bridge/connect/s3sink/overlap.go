@@ -43,7 +43,8 @@ func (r *run) checkOverlap(ctx context.Context, input int, own tag) (uploaded in
 	chosen := p.Chosen && len(r.checked[input]) == 0
 	due := r.isRecheckDue(input)
 	for _, directory := range b.topicDirectories() {
-		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64(fmt.Appendf(nil, "%x/%d/%d/%d/%s", id.Cluster, id.Recoveries, id.Revision, id.Epoch, directory)))
+		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64(fmt.Appendf(nil, "%x/%d/%d/%d/%s",
+			id.Cluster, id.Recoveries, id.Revision, id.Epoch, directory)))
 		passed := r.checked[input].has(mark)
 		if passed && !due {
 			continue
@@ -71,7 +72,8 @@ func (r *run) checkOverlap(ctx context.Context, input int, own tag) (uploaded in
 			return end, nil
 		}
 		if reason != "" {
-			return 0, r.failUnlessDeposed(ctx, input, fmt.Errorf("partition %d of %q is at offset %d, but the file %q %s", p.Number, p.Topic, own.first, last[input].key, reason))
+			return 0, r.failUnlessDeposed(ctx, input, fmt.Errorf("partition %d of %q is at offset %d, but the file %q %s",
+				p.Number, p.Topic, own.first, last[input].key, reason))
 		}
 		all := append(r.checked[input], mark...)
 		r.checked[input] = all[max(len(all)-maxChecked*len(mark), 0):]

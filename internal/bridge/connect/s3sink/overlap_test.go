@@ -34,7 +34,8 @@ func (m *memory) mustFail(t *testing.T, words string, task *sinktest.Task, setti
 	t.Helper()
 	before, offset := maps.Clone(m.files), task.Committed[0].Offset
 	err := m.run(t, task, settings...)
-	if err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), words) || !maps.Equal(m.files, before) || task.Committed[0].Offset != offset {
+	if err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), words) ||
+		!maps.Equal(m.files, before) || task.Committed[0].Offset != offset {
 		t.Fatalf("%v from offset %d: got %v and the files %v, want %q", settings, offset, err, m.files, words)
 	}
 }
@@ -45,7 +46,12 @@ func TestRewindRepeatsNoRecord(t *testing.T) {
 	m := newMemory()
 	m.mustRun(t, taskAt(0, 6))
 	for _, settings := range [][]string{
-		nil, {"flush.size=2"}, byKind, {"partitioner.class=" + byHour}, {"file.delim=-", "filename.offset.zero.pad.width=0"}, {"s3.compression.type=gzip"},
+		nil,
+		{"flush.size=2"},
+		byKind,
+		{"partitioner.class=" + byHour},
+		{"file.delim=-", "filename.offset.zero.pad.width=0"},
+		{"s3.compression.type=gzip"},
 	} {
 		for offset := range int64(6) {
 			m.mustFail(t, "set the partition's offset to 6", taskAt(offset, 12), settings...)
@@ -58,7 +64,8 @@ func TestRewindRepeatsNoRecord(t *testing.T) {
 	const moved = "topics/t/partition=0/t+0+0000000006.json"
 	delete(m.files, moved)
 	delete(m.tags, moved)
-	if m.mustRun(t, taskAt(6, 9), "flush.size=1"); len(m.files) != 6 {
+	m.mustRun(t, taskAt(6, 9), "flush.size=1")
+	if len(m.files) != 6 {
 		t.Fatal(m.files)
 	}
 }
@@ -101,12 +108,14 @@ func TestDirectoryIsListedOncePerRevision(t *testing.T) {
 	m.mustRun(t, task)
 	backup := task.Committed[0]
 	task.Add(0, event(6, "a"))
-	if m.mustRun(t, task, "flush.size=1"); m.listings != 1 {
+	m.mustRun(t, task, "flush.size=1")
+	if m.listings != 1 {
 		t.Errorf("%d listings", m.listings)
 	}
 	task.Committed[0], task.Revision = backup, 1 // a restored connector is resumed
 	before := maps.Clone(m.files)
-	if m.mustRun(t, task, "flush.size=1", "partitioner.class="+byHour); m.listings != 2 || !maps.Equal(m.files, before) || task.Committed[0].Offset != 7 {
+	m.mustRun(t, task, "flush.size=1", "partitioner.class="+byHour)
+	if m.listings != 2 || !maps.Equal(m.files, before) || task.Committed[0].Offset != 7 {
 		t.Errorf("%d listings, and the files %v up to offset %d", m.listings, m.files, task.Committed[0].Offset)
 	}
 }
@@ -152,7 +161,8 @@ func TestSecondWriterStopsTheSink(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m, task := newMemory(), taskAt(0, 30)
 			m.after = func() error {
-				if task.Time = task.Time.Add(listingTime / 2); len(m.files) == 4 {
+				task.Time = task.Time.Add(listingTime / 2)
+				if len(m.files) == 4 {
 					m.files[key], m.tags[key] = "other", found
 				}
 				return nil
@@ -176,7 +186,8 @@ func TestSimultaneousUploadIsKept(t *testing.T) {
 			if err != nil || task.Committed[0].Offset != 3 {
 				t.Errorf("after the same upload: %v, at offset %d", err, task.Committed[0].Offset)
 			}
-		} else if err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), "is from another upload") || task.Committed[0].Offset != 0 {
+		} else if err == nil || plugin.IsTemporary(err) ||
+			!strings.Contains(err.Error(), "is from another upload") || task.Committed[0].Offset != 0 {
 			t.Errorf("after an upload with the tag %q: %v, at offset %d", found, err, task.Committed[0].Offset)
 		}
 	}
@@ -195,7 +206,8 @@ func TestOvertakenFileStopsTheSink(t *testing.T) {
 			return nil
 		}
 		err := m.run(t, task)
-		if _, stray := errors.AsType[*strayFileError](err); stray != strings.Contains(found, "test") || stray != (err != nil) || plugin.IsTemporary(err) || m.listings != 2 {
+		_, stray := errors.AsType[*strayFileError](err)
+		if stray != strings.Contains(found, "test") || stray != (err != nil) || plugin.IsTemporary(err) || m.listings != 2 {
 			t.Errorf("beside a file with the tag %q: %v, after %d listings", found, err, m.listings)
 		}
 	}
@@ -211,7 +223,8 @@ func TestLargeDirectoryIsListedLessOften(t *testing.T) {
 			task.Time = task.Time.Add(listingTime * 3 / 2)
 			return nil
 		}
-		if m.mustRun(t, task); m.listings != want || task.Committed[0].Offset != 30 {
+		m.mustRun(t, task)
+		if m.listings != want || task.Committed[0].Offset != 30 {
 			t.Errorf("beside %d files: %d listings up to offset %d, want %d", others, m.listings, task.Committed[0].Offset, want)
 		}
 	}

@@ -57,7 +57,14 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) (err erro
 	if err := c.bucket.Check(ctx, c.layout.Root); err != nil {
 		return retried(err)
 	}
-	r := &run{connector: c, task: task, partitions: task.Partitions(), tables: tables{}, listings: map[string][]lastFile{}, uploads: map[string]*ownFiles{}}
+	r := &run{
+		connector:  c,
+		task:       task,
+		partitions: task.Partitions(),
+		tables:     tables{},
+		listings:   map[string][]lastFile{},
+		uploads:    map[string]*ownFiles{},
+	}
 	r.batches, r.checked = make([]*batch, len(r.partitions)), make([]checked, len(r.partitions))
 	r.skipped, r.recheck, r.listingsExpire = make([]bool, len(r.partitions)), make([]bool, len(r.partitions)), task.Mono()+listingTime
 	defer r.discard()
@@ -247,7 +254,8 @@ func (r *run) reserve() error {
 		return nil
 	}
 	r.task.Reserve(0)
-	if r.reserved = 0; r.buffered < unreservedBytes {
+	r.reserved = 0
+	if r.buffered < unreservedBytes {
 		return nil
 	}
 	r.buffered = 0
@@ -294,7 +302,8 @@ func (r *run) close(ctx context.Context, input int) error {
 	r.store(input, nil)
 	r.drop(input)
 	if b.committed {
-		if r.resumed--; r.resumed == 0 {
+		r.resumed--
+		if r.resumed == 0 {
 			r.task.Report(nil)
 		}
 	}

@@ -104,7 +104,10 @@ func TestFileNames(t *testing.T) {
 		{[]string{"partitioner.class=" + byHour, "flush.size=9"}, "topics/t/year=2026/month=03/day=09/hour=10/t+0+0000000000.json:5"},
 		{[]string{"partitioner.class=" + byDay, "flush.size=5", "timezone=Pacific/Kiritimati"}, "topics/t/year=2026/month=03/day=10/t+0+0000000000.json:5"},
 		{
-			[]string{"partitioner.class=" + byTime, "partition.duration.ms=3600000", "path.format='at'=yy-M-d/HHmm", "timestamp.extractor=Record", "flush.size=9", everyMinute},
+			[]string{
+				"partitioner.class=" + byTime, "partition.duration.ms=3600000",
+				"path.format='at'=yy-M-d/HHmm", "timestamp.extractor=Record", "flush.size=9", everyMinute,
+			},
 			"topics/t/at=70-1-1/0000/t+0+0000000000.json:3 topics/t/at=70-1-1/0100/t+0+0000000003.json:2",
 		},
 		{
@@ -166,8 +169,10 @@ func TestEachRecordOnce(t *testing.T) {
 			}
 			task.Time = task.Time.Add(time.Duration(random.IntN(90)) * time.Minute)
 			task.Revision += random.Uint64N(2)
-			settings := append([]string{"rotate.schedule.interval.ms=1000", fmt.Sprint("flush.size=", 1+random.IntN(9))}, layouts[random.IntN(len(layouts))]...)
-			if err = m.run(t, task, settings...); err != nil && !plugin.IsTemporary(err) {
+			settings := append([]string{"rotate.schedule.interval.ms=1000", fmt.Sprint("flush.size=", 1+random.IntN(9))},
+				layouts[random.IntN(len(layouts))]...)
+			err = m.run(t, task, settings...)
+			if err != nil && !plugin.IsTemporary(err) {
 				t.Fatal(err)
 			}
 		}
@@ -224,7 +229,8 @@ func TestManyDirectories(t *testing.T) {
 		}
 		return nil
 	}
-	err := m.run(t, task, "partitioner.class="+byField, "partition.field.name=kind", "topics.dir="+strings.Repeat("x", 900), "file.delim="+strings.Repeat("<", 30))
+	err := m.run(t, task, "partitioner.class="+byField, "partition.field.name=kind",
+		"topics.dir="+strings.Repeat("x", 900), "file.delim="+strings.Repeat("<", 30))
 	if err != nil || len(m.files) != maxBatchFiles {
 		t.Fatalf("%d files: %v", len(m.files), err)
 	}
@@ -241,7 +247,8 @@ func TestLargeFile(t *testing.T) {
 		task.Add(0, plugin.Record{Value: data.Datum{Value: data.Bytes(value)}})
 		want = append(append(want, value...), 1)
 	}
-	if err := m.run(t, task, "flush.size=10", "format.class="+formatBytes, `format.bytearray.separator=\u0001`, "s3.compression.type=gzip"); err != nil {
+	if err := m.run(t, task, "flush.size=10", "format.class="+formatBytes,
+		`format.bytearray.separator=\u0001`, "s3.compression.type=gzip"); err != nil {
 		t.Fatal(err)
 	}
 	unzipped, err := gzip.NewReader(strings.NewReader(m.files["topics/t/partition=0/t+0+0000000000.bin.gz"]))

@@ -75,7 +75,8 @@ func settings() []plugin.Setting {
 	}
 	for _, name := range []string{
 		"locale", "s3.part.size", "s3.part.retries", "s3.retry.backoff.ms", "retry.backoff.ms", "s3.compression.level", "s3.elastic.buffer.*",
-		"s3.http.send.expect.continue", "s3.path.style.access.enabled", "s3.wan.mode", "schemas.cache.config", "schema.generator.class", "shutdown.timeout.ms",
+		"s3.http.send.expect.continue", "s3.path.style.access.enabled",
+		"s3.wan.mode", "schemas.cache.config", "schema.generator.class", "shutdown.timeout.ms",
 	} {
 		table = append(table, plugin.Setting{Name: name, Support: plugin.Ignored})
 	}

@@ -45,7 +45,8 @@ func (s *spool) spill() (err error) {
 		_, err = f.Write(s.buffer)
 		err = errors.Join(err, f.Close())
 	}
-	if s.buffer = nil; err != nil {
+	s.buffer = nil
+	if err != nil {
 		return fmt.Errorf("keeping a file until its upload: %w", err)
 	}
 	return nil

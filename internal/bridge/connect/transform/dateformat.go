@@ -37,12 +37,15 @@ func parseDateFormat(setting, pattern string) (f dateFormat, _ error) {
 			f = append(f, datePart{text: pattern[:1]})
 		default:
 			count = len(pattern) - len(strings.TrimLeft(pattern, pattern[:1]))
-			if known := c == 'y' && count == 4 || c == 'S' && count == 3 || strings.IndexByte("MdHms", c) >= 0 && count <= 2 || (c == 'X' || c == 'Z') && count <= 3; !known {
+			known := c == 'y' && count == 4 || c == 'S' && count == 3 ||
+				strings.IndexByte("MdHms", c) >= 0 && count <= 2 || (c == 'X' || c == 'Z') && count <= 3
+			if !known {
 				return nil, plugin.Invalid(setting, "has %q, which is not supported: use yyyy, MM, dd, HH, mm, ss, SSS, XXX and Z, and put text in single quotes", pattern[:count])
 			}
 			f = append(f, datePart{letter: c, count: count})
 		}
-		if pattern = pattern[count:]; quoted && pattern == "" {
+		pattern = pattern[count:]
+		if quoted && pattern == "" {
 			return nil, plugin.Invalid(setting, "has a quote that is not closed")
 		}
 	}
@@ -109,7 +112,8 @@ func (f dateFormat) parse(text string) (int64, error) {
 		}
 		text = text[length:]
 	}
-	t := time.Date(fields[0], time.Month(fields[1]), fields[2], fields[3], fields[4], fields[5], fields[6]*int(time.Millisecond), time.FixedZone("", offset))
+	t := time.Date(fields[0], time.Month(fields[1]), fields[2], fields[3], fields[4],
+		fields[5], fields[6]*int(time.Millisecond), time.FixedZone("", offset))
 	if dateFields(t) != fields || t.Year() > 9999 {
 		return 0, errDateText
 	}

@@ -16,21 +16,22 @@ func extractClasses() []*plugin.TransformClass {
 		{Name: "field", Required: true, Doc: "The field's name."},
 		{Name: "field.syntax.version", Default: "V1", Values: []string{"V1", "V2"}, Doc: "With `V2`, dots separate the names of nested fields."},
 	}
-	return keyAndValue("ExtractField", "Replaces the key or value by one of its fields.", settings, func(config *plugin.Config) (change, error) {
-		path, defaults := []string{config.String("field")}, config.Bool(defaultsName)
-		if config.String("field.syntax.version") == "V2" {
-			if strings.Contains(path[0], "`") {
-				return nil, plugin.Invalid("field", "has a name in backticks, which is not supported: use V1 and one transform for each level")
+	return keyAndValue("ExtractField", "Replaces the key or value by one of its fields.",
+		settings, func(config *plugin.Config) (change, error) {
+			path, defaults := []string{config.String("field")}, config.Bool(defaultsName)
+			if config.String("field.syntax.version") == "V2" {
+				if strings.Contains(path[0], "`") {
+					return nil, plugin.Invalid("field", "has a name in backticks, which is not supported: use V1 and one transform for each level")
+				}
+				path = strings.Split(path[0], ".")
 			}
-			path = strings.Split(path[0], ".")
-		}
-		return func(d data.Datum, _ *plugin.Record, _ *data.Arena) (_ data.Datum, err error) {
-			for i := 0; i < len(path) && err == nil && !d.Value.IsNull(); i++ {
-				d, err = fieldOf(d, path[i], defaults)
-			}
-			return d, err
-		}, nil
-	})
+			return func(d data.Datum, _ *plugin.Record, _ *data.Arena) (_ data.Datum, err error) {
+				for i := 0; i < len(path) && err == nil && !d.Value.IsNull(); i++ {
+					d, err = fieldOf(d, path[i], defaults)
+				}
+				return d, err
+			}, nil
+		})
 }
 
 // insertion is a field that InsertField adds.
@@ -55,7 +56,8 @@ func insertClasses() []*plugin.TransformClass {
 func insertionsOf(config *plugin.Config) (all []insertion) {
 	add := func(setting string, s data.Schema, value func(*plugin.Record) (data.Value, bool)) {
 		name, required := strings.CutSuffix(strings.TrimSuffix(config.String(setting), "?"), "!")
-		if s.Optional = !required; name != "" {
+		s.Optional = !required
+		if name != "" {
 			all = append(all, insertion{data.Field{Name: name, Schema: &s}, func(r *plugin.Record) data.Value {
 				if v, known := value(r); known {
 					return v
@@ -66,8 +68,12 @@ func insertionsOf(config *plugin.Config) (all []insertion) {
 	}
 	static := data.String(config.String("static.value"))
 	add("topic.field", data.Schema{Type: data.TypeString}, func(r *plugin.Record) (data.Value, bool) { return data.String(r.Topic), true })
-	add("partition.field", data.Schema{Type: data.TypeInt32}, func(r *plugin.Record) (data.Value, bool) { return data.Int(int64(r.Partition)), r.HasPartition })
-	add("offset.field", data.Schema{Type: data.TypeInt64}, func(r *plugin.Record) (data.Value, bool) { return data.Int(r.Offset), r.HasOffset })
+	add("partition.field", data.Schema{Type: data.TypeInt32}, func(r *plugin.Record) (data.Value, bool) {
+		return data.Int(int64(r.Partition)), r.HasPartition
+	})
+	add("offset.field", data.Schema{Type: data.TypeInt64}, func(r *plugin.Record) (data.Value, bool) {
+		return data.Int(r.Offset), r.HasOffset
+	})
 	add("timestamp.field", data.Schema{Type: data.TypeInt64, Name: data.TimestampName, Version: 1},
 		func(r *plugin.Record) (data.Value, bool) { return data.Int(r.Timestamp), r.Timestamp > 0 })
 	add("static.field", data.Schema{Type: data.TypeString}, func(*plugin.Record) (data.Value, bool) { return static, true })
@@ -134,7 +140,8 @@ func replaceClasses() []*plugin.TransformClass {
 		}
 		for _, pair := range config.List("renames") {
 			from, to, _ := strings.Cut(pair, ":")
-			if t.renames[from] = to; from == "" || to == "" || strings.Contains(to, ":") {
+			t.renames[from] = to
+			if from == "" || to == "" || strings.Contains(to, ":") {
 				return nil, plugin.Invalid("renames", "must list pairs such as old:new")
 			}
 		}

@@ -9,7 +9,10 @@ import (
 )
 
 func TestCopiedNullGetsItsDefault(t *testing.T) {
-	row := &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "a", Schema: &data.Schema{Type: data.TypeInt32, Optional: true, Default: data.Int(7)}}}}
+	row := &data.Schema{
+		Type:   data.TypeStruct,
+		Fields: []data.Field{{Name: "a", Schema: &data.Schema{Type: data.TypeInt32, Optional: true, Default: data.Int(7)}}},
+	}
 	for setting, class := range map[string]*plugin.TransformClass{"topic.field": insertClasses()[1], "exclude": replaceClasses()[1]} {
 		for replaces, want := range map[bool]data.Value{true: data.Int(7), false: {}} {
 			config, _ := plugin.Parse(class.Settings, map[string]string{setting: "b", defaultsName: fmt.Sprint(replaces)})

@@ -46,7 +46,8 @@ func Template(pattern *regexp.Regexp, setting, replacement string) (template str
 			return strings.ReplaceAll(reference[1:], "$", "$$")
 		}
 		group := strings.Trim(reference, "${}")
-		if n, notNumber := strconv.Atoi(group); notNumber == nil && n > pattern.NumSubexp() || notNumber != nil && pattern.SubexpIndex(group) < 0 {
+		n, notNumber := strconv.Atoi(group)
+		if notNumber == nil && n > pattern.NumSubexp() || notNumber != nil && pattern.SubexpIndex(group) < 0 {
 			err = plugin.Invalid(setting, "has a $ that names no group of the regular expression")
 		}
 		return "${" + group + "}"
@@ -111,7 +112,9 @@ func filterClass() *plugin.TransformClass {
 // Predicates returns the predicates. Each is a transform that changes nothing, and keeps the records for
 // which it is true.
 func Predicates() []*plugin.TransformClass {
-	class := func(name, doc string, settings []plugin.Setting, newTest func(*plugin.Config) (func(*plugin.Record) bool, error)) *plugin.TransformClass {
+	class := func(
+		name, doc string, settings []plugin.Setting, newTest func(*plugin.Config) (func(*plugin.Record) bool, error),
+	) *plugin.TransformClass {
 		return &plugin.TransformClass{
 			Names: []string{javaPackage + "predicates." + name}, Doc: doc, Settings: settings,
 			New: func(config *plugin.Config) (plugin.Transform, error) {
@@ -145,7 +148,10 @@ func insertHeaderClass() *plugin.TransformClass {
 		Names: []string{javaPackage + "InsertHeader"}, Doc: "Adds a header.",
 		Settings: []plugin.Setting{{Name: "header", Required: true, Doc: "Its name."}, {Name: "value.literal", Required: true, Doc: "Its text."}},
 		New: func(config *plugin.Config) (plugin.Transform, error) {
-			h := plugin.Header{Name: config.String("header"), Datum: data.Datum{Schema: &data.Schema{Type: data.TypeString}, Value: data.String(config.String("value.literal"))}}
+			h := plugin.Header{
+				Name:  config.String("header"),
+				Datum: data.Datum{Schema: &data.Schema{Type: data.TypeString}, Value: data.String(config.String("value.literal"))},
+			}
 			return function(func(r *plugin.Record, _ *data.Arena) (bool, error) {
 				r.Headers = append(r.Headers, h)
 				return true, nil

@@ -11,18 +11,19 @@ import (
 
 func hoistClasses() []*plugin.TransformClass {
 	settings := []plugin.Setting{{Name: "field", Required: true, Doc: "The field's name."}}
-	return keyAndValue("HoistField", "Wraps the key or value in a struct with one field.", settings, func(config *plugin.Config) (change, error) {
-		name, defaults, schemas := config.String("field"), config.Bool(defaultsName), cache[*data.Schema]{}
-		return func(d data.Datum, _ *plugin.Record, arena *data.Arena) (data.Datum, error) {
-			if d.Schema == nil {
-				return data.Datum{Value: data.Map(append(arena.Values(2)[:0], data.String(name), d.Value))}, nil
-			}
-			s, err := schemas.get(d.Schema, func() (*data.Schema, error) {
-				return &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: name, Schema: d.Schema}}}, nil
-			})
-			return data.Datum{Schema: s, Value: data.Struct(append(arena.Values(1)[:0], valueOf(d, defaults)))}, err
-		}, nil
-	})
+	return keyAndValue("HoistField", "Wraps the key or value in a struct with one field.",
+		settings, func(config *plugin.Config) (change, error) {
+			name, defaults, schemas := config.String("field"), config.Bool(defaultsName), cache[*data.Schema]{}
+			return func(d data.Datum, _ *plugin.Record, arena *data.Arena) (data.Datum, error) {
+				if d.Schema == nil {
+					return data.Datum{Value: data.Map(append(arena.Values(2)[:0], data.String(name), d.Value))}, nil
+				}
+				s, err := schemas.get(d.Schema, func() (*data.Schema, error) {
+					return &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: name, Schema: d.Schema}}}, nil
+				})
+				return data.Datum{Schema: s, Value: data.Struct(append(arena.Values(1)[:0], valueOf(d, defaults)))}, err
+			}, nil
+		})
 }
 
 func metadataClasses() []*plugin.TransformClass {
@@ -30,44 +31,46 @@ func metadataClasses() []*plugin.TransformClass {
 		{Name: "schema.name", Doc: "The new name."},
 		{Name: "schema.version", Type: plugin.Int, Min: 1, Max: 1<<31 - 1, Doc: "The new version."},
 	}
-	return keyAndValue("SetSchemaMetadata", "Sets the name or the version of the schema.", settings, func(config *plugin.Config) (change, error) {
-		name := config.String("schema.name")
-		version := int(config.Int("schema.version"))
-		defaults := config.Bool(defaultsName)
-		schemas := cache[*data.Schema]{}
-		if name == "" && version == 0 {
-			return nil, plugin.Invalid("schema.name", "or schema.version is required")
-		}
-		return func(d data.Datum, _ *plugin.Record, arena *data.Arena) (data.Datum, error) {
-			if d.Schema == nil {
-				return d, errors.New("the transform needs a schema: check the converter")
+	return keyAndValue("SetSchemaMetadata", "Sets the name or the version of the schema.",
+		settings, func(config *plugin.Config) (change, error) {
+			name := config.String("schema.name")
+			version := int(config.Int("schema.version"))
+			defaults := config.Bool(defaultsName)
+			schemas := cache[*data.Schema]{}
+			if name == "" && version == 0 {
+				return nil, plugin.Invalid("schema.name", "or schema.version is required")
 			}
-			s, err := schemas.get(d.Schema, func() (*data.Schema, error) {
-				changed := *d.Schema
-				changed.Name, changed.Version = cmp.Or(name, changed.Name), cmp.Or(version, changed.Version)
-				return &changed, nil
-			})
-			if defaults && s.Type == data.TypeStruct {
-				items := arena.Values(len(s.Fields))
-				for i, f := range s.Fields {
-					items[i] = valueOf(data.Datum{Schema: f.Schema, Value: d.Value.Items()[i]}, true)
+			return func(d data.Datum, _ *plugin.Record, arena *data.Arena) (data.Datum, error) {
+				if d.Schema == nil {
+					return d, errors.New("the transform needs a schema: check the converter")
 				}
-				d.Value = data.Struct(items)
-			}
-			return data.Datum{Schema: s, Value: d.Value}, err
-		}, nil
-	})
+				s, err := schemas.get(d.Schema, func() (*data.Schema, error) {
+					changed := *d.Schema
+					changed.Name, changed.Version = cmp.Or(name, changed.Name), cmp.Or(version, changed.Version)
+					return &changed, nil
+				})
+				if defaults && s.Type == data.TypeStruct {
+					items := arena.Values(len(s.Fields))
+					for i, f := range s.Fields {
+						items[i] = valueOf(data.Datum{Schema: f.Schema, Value: d.Value.Items()[i]}, true)
+					}
+					d.Value = data.Struct(items)
+				}
+				return data.Datum{Schema: s, Value: d.Value}, err
+			}, nil
+		})
 }
 
 func flattenClasses() []*plugin.TransformClass {
 	settings := []plugin.Setting{{Name: "delimiter", Default: ".", Doc: "What joins the names."}}
-	return keyAndValue("Flatten", "Replaces nested structs by their fields, with joined names. Arrays stay as they are.", settings, func(config *plugin.Config) (change, error) {
-		t := &flatten{delimiter: config.String("delimiter"), defaults: config.Bool(defaultsName), schemas: cache[*data.Schema]{}}
-		if config.IsEmpty("delimiter") {
-			t.delimiter = ""
-		}
-		return t.apply, nil
-	})
+	return keyAndValue("Flatten", "Replaces nested structs by their fields, with joined names. Arrays stay as they are.",
+		settings, func(config *plugin.Config) (change, error) {
+			t := &flatten{delimiter: config.String("delimiter"), defaults: config.Bool(defaultsName), schemas: cache[*data.Schema]{}}
+			if config.IsEmpty("delimiter") {
+				t.delimiter = ""
+			}
+			return t.apply, nil
+		})
 }
 
 type flatten struct {
@@ -101,7 +104,8 @@ func (t *flatten) apply(d data.Datum, _ *plugin.Record, arena *data.Arena) (data
 func (t *flatten) appendFields(dst []data.Field, prefix string, s *data.Schema, optional bool) []data.Field {
 	for _, f := range s.Fields {
 		leaf := *f.Schema
-		if leaf.Optional = leaf.Optional || optional; leaf.Type == data.TypeStruct {
+		leaf.Optional = leaf.Optional || optional
+		if leaf.Type == data.TypeStruct {
 			dst = t.appendFields(dst, prefix+f.Name+t.delimiter, f.Schema, leaf.Optional)
 		} else {
 			dst = append(dst, data.Field{Name: prefix + f.Name, Schema: &leaf})
@@ -154,7 +158,8 @@ type conversion struct {
 // schemaOf returns the schema for the converted values of another. It keeps a default that can be converted.
 func (c conversion) schemaOf(from *data.Schema) *data.Schema {
 	s := c.to
-	if s.Optional = from.Optional; !from.Default.IsNull() {
+	s.Optional = from.Optional
+	if !from.Default.IsNull() {
 		if v, err := c.convert(data.Datum{Schema: from, Value: from.Default}); err == nil {
 			s.Default = v
 		}
@@ -169,8 +174,11 @@ func converting(fields map[string]conversion, defaults bool) change {
 	return func(d data.Datum, _ *plugin.Record, arena *data.Arena) (result data.Datum, err error) {
 		if isWhole {
 			result.Value, err = whole.convert(d)
-		} else if err = checkFields(d); err == nil {
-			result.Value, err = convertFields(d, fields, defaults, arena)
+		} else {
+			err = checkFields(d)
+			if err == nil {
+				result.Value, err = convertFields(d, fields, defaults, arena)
+			}
 		}
 		if err != nil || d.Schema == nil {
 			return result, err

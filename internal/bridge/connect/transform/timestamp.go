@@ -36,10 +36,18 @@ func timestampRouterClass() *plugin.TransformClass {
 
 var (
 	timestampTargets = map[string]data.Schema{
-		"string": {Type: data.TypeString}, "unix": {Type: data.TypeInt64}, "Date": {Type: data.TypeInt32, Name: data.DateName, Version: 1},
-		"Time": {Type: data.TypeInt32, Name: data.TimeName, Version: 1}, "Timestamp": {Type: data.TypeInt64, Name: data.TimestampName, Version: 1},
+		"string":    {Type: data.TypeString},
+		"unix":      {Type: data.TypeInt64},
+		"Date":      {Type: data.TypeInt32, Name: data.DateName, Version: 1},
+		"Time":      {Type: data.TypeInt32, Name: data.TimeName, Version: 1},
+		"Timestamp": {Type: data.TypeInt64, Name: data.TimestampName, Version: 1},
 	}
-	unixUnits = map[string]time.Duration{"seconds": time.Second, "milliseconds": time.Millisecond, "microseconds": time.Microsecond, "nanoseconds": time.Nanosecond}
+	unixUnits = map[string]time.Duration{
+		"seconds":      time.Second,
+		"milliseconds": time.Millisecond,
+		"microseconds": time.Microsecond,
+		"nanoseconds":  time.Nanosecond,
+	}
 )
 
 func timestampClasses() []*plugin.TransformClass {
@@ -52,14 +60,16 @@ func timestampClasses() []*plugin.TransformClass {
 			Doc: "The unit of `unix`, and of integers whose schema names none.",
 		},
 	}
-	return keyAndValue("TimestampConverter", "Converts a time, to the millisecond.", settings, func(config *plugin.Config) (_ change, err error) {
-		t := &timestampConverter{target: config.String("target.type"), unix: data.Temporal{Unit: unixUnits[config.String("unix.precision")]}}
-		apply := converting(map[string]conversion{config.String("field"): {timestampTargets[t.target], t.convert}}, config.Bool(defaultsName))
-		if t.format, err = parseDateFormat("format", config.String("format")); err == nil && t.format == nil && t.target == "string" {
-			err = plugin.Invalid("format", "is required for the target.type string")
-		}
-		return apply, err
-	})
+	return keyAndValue("TimestampConverter", "Converts a time, to the millisecond.",
+		settings, func(config *plugin.Config) (_ change, err error) {
+			t := &timestampConverter{target: config.String("target.type"), unix: data.Temporal{Unit: unixUnits[config.String("unix.precision")]}}
+			apply := converting(map[string]conversion{config.String("field"): {timestampTargets[t.target], t.convert}}, config.Bool(defaultsName))
+			t.format, err = parseDateFormat("format", config.String("format"))
+			if err == nil && t.format == nil && t.target == "string" {
+				err = plugin.Invalid("format", "is required for the target.type string")
+			}
+			return apply, err
+		})
 }
 
 type timestampConverter struct {

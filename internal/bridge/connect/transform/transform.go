@@ -20,7 +20,9 @@ const maxCachedSchemas = 4096
 // Classes returns the general transforms.
 func Classes() []*plugin.TransformClass {
 	return slices.Concat(
-		[]*plugin.TransformClass{routerClass(), valueToKeyClass(), filterClass(), timestampRouterClass(), insertHeaderClass(), dropHeadersClass()},
+		[]*plugin.TransformClass{
+			routerClass(), valueToKeyClass(), filterClass(), timestampRouterClass(), insertHeaderClass(), dropHeadersClass(),
+		},
 		extractClasses(), insertClasses(), replaceClasses(), maskClasses(),
 		hoistClasses(), flattenClasses(), metadataClasses(), castClasses(), timestampClasses(),
 	)
@@ -35,7 +37,9 @@ func (f function) Apply(r *plugin.Record, arena *data.Arena) (bool, error) { ret
 type change func(d data.Datum, r *plugin.Record, arena *data.Arena) (data.Datum, error)
 
 // keyAndValue returns the classes NAME$Key and NAME$Value.
-func keyAndValue(name, doc string, settings []plugin.Setting, newChange func(*plugin.Config) (change, error)) (classes []*plugin.TransformClass) {
+func keyAndValue(
+	name, doc string, settings []plugin.Setting, newChange func(*plugin.Config) (change, error),
+) (classes []*plugin.TransformClass) {
 	for _, part := range []string{"Key", "Value"} {
 		classes = append(classes, &plugin.TransformClass{
 			Names: []string{javaPackage + name + "$" + part}, Doc: doc, Settings: append(slices.Clip(settings), defaultsSetting()),
@@ -60,7 +64,12 @@ func keyAndValue(name, doc string, settings []plugin.Setting, newChange func(*pl
 const defaultsName = "replace.null.with.default"
 
 func defaultsSetting() plugin.Setting {
-	return plugin.Setting{Name: defaultsName, Type: plugin.Boolean, Default: "false", Doc: "A null field that has a default gets that default. Kafka Connect's default is `true`."}
+	return plugin.Setting{
+		Name:    defaultsName,
+		Type:    plugin.Boolean,
+		Default: "false",
+		Doc:     "A null field that has a default gets that default. Kafka Connect's default is `true`.",
+	}
 }
 
 // valueOf returns a field's value, or with defaults its default in place of null.
@@ -102,7 +111,8 @@ func (c cache[T]) get(s *data.Schema, derive func() (T, error)) (derived T, err 
 	if len(c) >= maxCachedSchemas {
 		clear(c)
 	}
-	if derived, err = derive(); err == nil {
+	derived, err = derive()
+	if err == nil {
 		c[s] = derived
 	}
 	return derived, err

@@ -21,12 +21,19 @@ func TestSchemes(t *testing.T) {
 	}{
 		{
 			map[string]string{"signing.secret": "whsec_MDEyMzQ1Njc4OWFiY2RlZg=="},
-			http.Header{"Webhook-Id": {"m1"}, "Webhook-Timestamp": {"1700000000"}, "Webhook-Signature": {"v1,b2xk v1,ei52VERDEDRP1vAt6nQzGE1bUk4/TIJ4J4hbjEiUpHg="}},
+			http.Header{
+				"Webhook-Id":        {"m1"},
+				"Webhook-Timestamp": {"1700000000"},
+				"Webhook-Signature": {"v1,b2xk v1,ei52VERDEDRP1vAt6nQzGE1bUk4/TIJ4J4hbjEiUpHg="},
+			},
 			"m1", true,
 		},
 		{
 			map[string]string{"signature.scheme": "github"},
-			http.Header{"X-Github-Delivery": {"d1"}, "X-Hub-Signature-256": {"sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17"}},
+			http.Header{
+				"X-Github-Delivery":   {"d1"},
+				"X-Hub-Signature-256": {"sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17"},
+			},
 			"d1", false,
 		},
 		{

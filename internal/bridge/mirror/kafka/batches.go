@@ -41,7 +41,8 @@ func wholeBatches(b []byte, offset record.Offset) (batches []byte, next record.O
 		var batch []byte
 		var h record.Header
 		start := b
-		if batch, b, err = cut(b); batch == nil {
+		batch, b, err = cut(b)
+		if batch == nil {
 			break
 		}
 		old := batch[magicAt] < record.Magic
@@ -108,7 +109,8 @@ func parseMessage(b []byte) (m message, err error) {
 			return m, record.ErrTruncated
 		}
 		n := int(int32(binary.BigEndian.Uint32(b)))
-		if b = b[4:]; n >= 0 {
+		b = b[4:]
+		if n >= 0 {
 			*field, b = b[:n], b[n:]
 		}
 	}

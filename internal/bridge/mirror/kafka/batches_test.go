@@ -63,7 +63,8 @@ func TestWholeBatches(t *testing.T) {
 				return nil
 			})
 		}))
-		if got += fmt.Sprint(next); err != nil || got != c.want {
+		got += fmt.Sprint(next)
+		if err != nil || got != c.want {
 			t.Errorf("%s: got %q and %v, want %q", c.name, got, err, c.want)
 		}
 	}

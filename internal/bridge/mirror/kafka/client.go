@@ -53,7 +53,11 @@ func Open(a *source.Address, dialer *egress.Dialer, role *Role) (source.Source, 
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{verified: map[partitionKey]source.Partition{}, withheld: map[string]bool{}, hangUpHint: "check whether it needs TLS or a login"}
+	s := &Source{
+		verified:   map[partitionKey]source.Partition{},
+		withheld:   map[string]bool{},
+		hangUpHint: "check whether it needs TLS or a login",
+	}
 	s.Expected = a.Cluster
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Servers...), kgo.ClientID("polylog-mirror"), kgo.DisableClientMetrics(), kgo.RequestRetries(1),

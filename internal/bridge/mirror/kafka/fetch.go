@@ -148,7 +148,12 @@ type fetchByName struct{ *kmsg.FetchRequest }
 func (fetchByName) MaxVersion() int16 { return 12 }
 
 func resultOf(w *source.Want, p *kmsg.FetchResponseTopicPartition) source.Fetched {
-	r := source.Fetched{Err: kerr.ErrorForCode(p.ErrorCode), Next: w.Offset, Start: record.Offset(max(p.LogStartOffset, 0)), High: record.Offset(p.HighWatermark)}
+	r := source.Fetched{
+		Err:   kerr.ErrorForCode(p.ErrorCode),
+		Next:  w.Offset,
+		Start: record.Offset(max(p.LogStartOffset, 0)),
+		High:  record.Offset(p.HighWatermark),
+	}
 	switch {
 	case r.Err == nil:
 		r.Batches, r.Next, r.Err = wholeBatches(p.RecordBatches, w.Offset)

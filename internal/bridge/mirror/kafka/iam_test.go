@@ -44,7 +44,12 @@ func login(t *testing.T, a *source.Address, role *Role) string {
 }
 
 func TestIAMTakesTemporaryKeys(t *testing.T) {
-	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"} {
+	for _, name := range []string{
+		"AWS_WEB_IDENTITY_TOKEN_FILE",
+		"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+		"AWS_CONTAINER_AUTHORIZATION_TOKEN",
+		"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+	} {
 		t.Setenv(name, "")
 	}
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1/role")
@@ -52,7 +57,8 @@ func TestIAMTakesTemporaryKeys(t *testing.T) {
 	service := new(roleService)
 	role := NewRole(service)
 	for password, want := range map[string]string{"secret": "own ", "secret:session": "own session"} {
-		if got := login(t, &source.Address{Mechanism: "AWS_MSK_IAM", User: "own", Password: password}, role); got != want || service.requests != 0 {
+		got := login(t, &source.Address{Mechanism: "AWS_MSK_IAM", User: "own", Password: password}, role)
+		if got != want || service.requests != 0 {
 			t.Errorf("the login is %q after %d requests for the role, want %q", got, service.requests, want)
 		}
 	}

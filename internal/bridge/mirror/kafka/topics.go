@@ -68,7 +68,10 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 		for some := range slices.Chunk(names, namesPerRequest) {
 			req := kmsg.NewPtrDescribeConfigsRequest()
 			for _, name := range some {
-				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name.Topic})
+				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+					ResourceType: kmsg.ConfigResourceTypeTopic,
+					ResourceName: name.Topic,
+				})
 			}
 			resp, err := req.RequestWith(ctx, s.client)
 			if err != nil && !s.lacksRequest(ctx, req.Key()) {
@@ -80,7 +83,8 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 				continue
 			}
 			for _, r := range resp.Resources {
-				if s.setWithheld(r.ResourceName, slices.Contains(lastingRefusals, r.ErrorCode)); r.ErrorCode != 0 {
+				s.setWithheld(r.ResourceName, slices.Contains(lastingRefusals, r.ErrorCode))
+				if r.ErrorCode != 0 {
 					continue
 				}
 				var own []kafkaconfig.Pair
@@ -98,7 +102,11 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 
 // lastingRefusals are the errors of DescribeConfigs that a retry does not cure.
 var lastingRefusals = []int16{
-	kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.UnsupportedVersion.Code, kerr.InvalidRequest.Code, kerr.PolicyViolation.Code,
+	kerr.TopicAuthorizationFailed.Code,
+	kerr.ClusterAuthorizationFailed.Code,
+	kerr.UnsupportedVersion.Code,
+	kerr.InvalidRequest.Code,
+	kerr.PolicyViolation.Code,
 }
 
 // lacksRequest reports whether the source says that it has no request with a key.
@@ -106,13 +114,15 @@ func (s *Source) lacksRequest(ctx context.Context, key int16) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "polylog-mirror", "1"
 	resp, err := req.RequestWith(ctx, s.client)
-	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+	return err == nil && resp.ErrorCode == 0 &&
+		!slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }
 
 func (s *Source) setWithheld(topic string, withheld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.withheld, topic); withheld {
+	delete(s.withheld, topic)
+	if withheld {
 		s.withheld[topic] = true
 	}
 }
@@ -169,7 +179,11 @@ func (s *Source) listOffsets(ctx context.Context, partitions []source.Partition,
 		}
 		t := &req.Topics[topics[p.Topic]]
 		// With the epoch, a leader that has been replaced does not answer for its successor.
-		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p.Number, CurrentLeaderEpoch: int32(p.LeaderEpoch), Timestamp: timestamp})
+		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+			Partition:          p.Number,
+			CurrentLeaderEpoch: int32(p.LeaderEpoch),
+			Timestamp:          timestamp,
+		})
 		unanswered[keyOf(p)] = i
 	}
 	failure := errUnanswered

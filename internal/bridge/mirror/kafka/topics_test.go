@@ -35,7 +35,9 @@ func serveOnly(conn net.Conn, keys []kmsg.Key) {
 			}
 			response = versions
 		case kmsg.Metadata:
-			response = &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(conn.LocalAddr().(*net.TCPAddr).Port)}}}
+			response = &kmsg.MetadataResponse{
+				Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(conn.LocalAddr().(*net.TCPAddr).Port)}},
+			}
 		default:
 			return
 		}

@@ -49,7 +49,11 @@ func newClient(a *source.Address, t *http.Transport) (_ *client, err error) {
 		return nil, err
 	}
 	t.DisableCompression = true
-	c.http = &http.Client{Transport: t, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	c.http = &http.Client{
+		Transport:     t,
+		Timeout:       requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	return c, nil
 }
 
@@ -58,10 +62,12 @@ func (c *client) do(ctx context.Context, method, path string, body []byte) (resp
 	for range c.servers {
 		at := c.current.Load()
 		server := c.servers[int(at)%len(c.servers)]
-		if response, err = c.doAt(ctx, method, server+"/v1/mirror/"+path, body); err == nil {
+		response, err = c.doAt(ctx, method, server+"/v1/mirror/"+path, body)
+		if err == nil {
 			return response, nil
 		}
-		if err = fmt.Errorf("asking %s: %w", server, err); errors.Is(err, access.ErrDenied) || ctx.Err() != nil {
+		err = fmt.Errorf("asking %s: %w", server, err)
+		if errors.Is(err, access.ErrDenied) || ctx.Err() != nil {
 			break
 		}
 		c.current.CompareAndSwap(at, at+1)
@@ -117,7 +123,14 @@ func failureOf(res *http.Response) error {
 }
 
 // ask sends a list, and returns the list in the response.
-func ask[Q, R any](ctx context.Context, c *client, what string, list []Q, asked func(*codec.Fields, *Q), answered func(*codec.Fields, *R)) ([]R, error) {
+func ask[Q, R any](
+	ctx context.Context,
+	c *client,
+	what string,
+	list []Q,
+	asked func(*codec.Fields, *Q),
+	answered func(*codec.Fields, *R),
+) ([]R, error) {
 	response, err := c.do(ctx, http.MethodPost, what, encode(list, asked))
 	if err != nil {
 		return nil, err

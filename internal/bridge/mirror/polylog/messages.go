@@ -61,7 +61,8 @@ func decode[T any](message []byte, limit int, fields func(*codec.Fields, *T)) (l
 func idFields(f *codec.Fields, id *[16]byte) {
 	b := id[:]
 	f.Bytes(&b)
-	if f.Require(len(b) == len(id), "topic id"); f.Reading() {
+	f.Require(len(b) == len(id), "topic id")
+	if f.Reading() {
 		copy(id[:], b)
 	}
 }
@@ -161,7 +162,8 @@ type topicState struct {
 
 func stateFields(f *codec.Fields, s *topicState) {
 	exists := s.declaration != nil
-	if f.Bool(&exists); exists {
+	f.Bool(&exists)
+	if exists {
 		declarationFields(f, &s.declaration)
 		codec.List(f, &s.partitions, topic.MaxPartitionsPerTopic, (*codec.Fields).Bytes)
 	}

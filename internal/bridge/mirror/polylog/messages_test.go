@@ -39,7 +39,14 @@ func fuzzMessage[T any](f *testing.F, fields func(*codec.Fields, *T), use func(*
 var declaration = &topic.Declaration{Created: 7, Lease: []byte{1}, Attributes: []byte("a"), ProtocolAttributes: []byte("{}")}
 
 func FuzzTopics(f *testing.F) {
-	seed := described{source.Name{Tenant: "v", Topic: "t"}, [16]byte{1}, 2, []kafkaconfig.Pair{{Name: "retention.ms", Value: "1"}}, declaration, "original"}
+	seed := described{
+		source.Name{Tenant: "v", Topic: "t"},
+		[16]byte{1},
+		2,
+		[]kafkaconfig.Pair{{Name: "retention.ms", Value: "1"}},
+		declaration,
+		"original",
+	}
 	fuzzMessage(f, describedFields, func(t *testing.T, d *described) {
 		if len(d.topic().Partitions) == 0 {
 			t.Error("a topic has no partitions")
@@ -56,7 +63,10 @@ func FuzzRecords(f *testing.F) {
 	var b record.Builder
 	b.Add(record.Record{Timestamp: 5, Value: []byte("v")})
 	batch, _ := b.Batch()
-	seed := fetched{consumed: true, Records: mirrors.Records{High: 1, Next: 1, Batches: batch, Origins: []mirrors.Origin{{Time: 5, Queued: true, TTL: -1}}}}
+	seed := fetched{
+		consumed: true,
+		Records:  mirrors.Records{High: 1, Next: 1, Batches: batch, Origins: []mirrors.Origin{{Time: 5, Queued: true, TTL: -1}}},
+	}
 	fuzzMessage(f, fetchedFields, func(t *testing.T, x *fetched) {
 		r, n := x.result(0), 0
 		err := record.Walk(r.Batches, func(batch []byte, _ record.Header) error {

@@ -125,7 +125,8 @@ func (s server) bounds(ctx context.Context, named []source.Partition, f shard.Fr
 	parts, bounds := make([]*shard.Partition, len(named)), make([]shard.Bounds, len(named))
 	var existing []*shard.Partition
 	for i, p := range named {
-		if parts[i] = s.find(p); parts[i] != nil {
+		parts[i] = s.find(p)
+		if parts[i] != nil {
 			existing = append(existing, parts[i])
 		}
 	}
@@ -142,7 +143,8 @@ func (s server) ends(ctx context.Context, named []source.Partition) ([]source.En
 	parts, bounds, err := s.bounds(ctx, named, shard.Fresh)
 	list := make([]source.Ends, len(named))
 	for i, b := range bounds {
-		if list[i] = (source.Ends{Start: b.Start, Stable: b.Stable, High: b.High}); parts[i] == nil || parts[i].Deleted() {
+		list[i] = source.Ends{Start: b.Start, Stable: b.Stable, High: b.High}
+		if parts[i] == nil || parts[i].Deleted() {
 			list[i].Err = errUnknown
 		}
 	}
@@ -194,7 +196,8 @@ func (s server) read(ctx context.Context, wants []want) (list []fetched, idle []
 	left := min(wants[0].maxBytes, maxFetchBytes)
 	for n, i := range behind {
 		if n == 0 || left > 0 {
-			list[i].Records, list[i].err = s.Mirrors.Read(parts[i], wants[i].Offset, wants[i].LastEpoch, max(left/(len(behind)-n), min(left, minPartitionBytes), 1))
+			list[i].Records, list[i].err = s.Mirrors.Read(parts[i], wants[i].Offset,
+				wants[i].LastEpoch, max(left/(len(behind)-n), min(left, minPartitionBytes), 1))
 			left -= len(list[i].Batches)
 		}
 	}

@@ -102,7 +102,11 @@ func (d *described) topic() source.Topic {
 	for i := range t.Partitions {
 		t.Partitions[i] = source.Partition{Name: d.name, TopicID: d.id, Number: int32(i), LeaderEpoch: source.NoEpoch}
 	}
-	t.Definition = metadata.NewTopic{Attributes: d.declaration.Attributes, ProtocolAttributes: d.declaration.ProtocolAttributes, AnyKafkaName: true}
+	t.Definition = metadata.NewTopic{
+		Attributes:         d.declaration.Attributes,
+		ProtocolAttributes: d.declaration.ProtocolAttributes,
+		AnyKafkaName:       true,
+	}
 	t.Definition.Mirror.Original = d.original
 	if encoded := d.declaration.Lease; encoded != nil {
 		t.Definition.Queue, t.Err = lease.DecodeSettings(encoded)
@@ -159,7 +163,8 @@ func (s *Source) definitions(ctx context.Context) ([]byte, error) {
 func (s *Source) Fetch(wants []source.Want, maxBytes int, done func([]source.Fetched, error)) {
 	asked := make([]want, len(wants))
 	for i := range wants {
-		if asked[i].Want = wants[i]; i%maxWants == 0 {
+		asked[i].Want = wants[i]
+		if i%maxWants == 0 {
 			asked[i].maxBytes = maxBytes / (1 + (len(wants)-1)/maxWants)
 		}
 	}
@@ -186,7 +191,8 @@ func (f *fetched) result(from record.Offset) source.Fetched {
 	case from < f.Start && !f.consumed:
 		r.Err = source.ErrRemoved
 	default:
-		if r.Err = f.check(); r.Err == nil {
+		r.Err = f.check()
+		if r.Err == nil {
 			r.Batches, r.Origins, r.Next = f.Batches, f.Origins, f.Next
 		}
 	}

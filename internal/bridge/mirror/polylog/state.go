@@ -61,13 +61,15 @@ func (s *Source) apply(changes []change) (first error) {
 	var pending []func(done func(error))
 	for _, c := range changes {
 		t, err := s.declare(c)
-		if first = cmp.Or(first, err); t == nil {
+		first = cmp.Or(first, err)
+		if t == nil {
 			continue
 		}
 		for i, p := range t.Partitions[:min(len(t.Partitions), len(c.partitions))] {
 			// The lineage counts too, because a partition takes its boundaries only once it has that lineage.
 			sum := sha256.Sum256(append((&topic.Declaration{Lineage: t.Resharded}).AppendTo(nil), c.partitions[i]...))
-			if applied[p.ID()] = sum; s.applied[p.ID()] != sum {
+			applied[p.ID()] = sum
+			if s.applied[p.ID()] != sum {
 				pending = append(pending, func(done func(error)) { s.opts.Broker.Mirrors.CopyState(p, c.partitions[i], done) })
 			}
 		}

@@ -73,7 +73,8 @@ func (s *summary) judge(seen []mirrors.Log) (result source.Summary, newTerm bool
 	}
 	for _, was := range seen {
 		l := logs[was.Shard]
-		switch newTerm = newTerm || l == nil || l.Point.Term != was.Point.Term; {
+		newTerm = newTerm || l == nil || l.Point.Term != was.Point.Term
+		switch {
 		case result.Lost:
 		case l == nil || l.Continuity == replica.Forked:
 			result.Lost, result.Doubt = true, fmt.Sprintf("%s has lost some of the %d entries that it had", logName(was.Shard), was.Point.Index)

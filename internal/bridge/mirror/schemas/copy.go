@@ -58,7 +58,8 @@ func (c *Copier) CopyAll(ctx context.Context) error {
 		if scope := (subject.Name{Context: name.Context}); !scopes[scope] {
 			scopes[scope], err = true, cmp.Or(err, c.copyConfig(ctx, scope))
 		}
-		if err = cmp.Or(err, c.copySubject(ctx, name)); ctx.Err() != nil {
+		err = cmp.Or(err, c.copySubject(ctx, name))
+		if ctx.Err() != nil {
 			break
 		}
 	}

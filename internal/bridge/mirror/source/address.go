@@ -39,7 +39,8 @@ type Identity struct {
 
 // Check takes the cluster id of a response, and returns an error if it is not the expected one.
 func (i *Identity) Check(id string) error {
-	if i.seen.Store(&id); i.Expected == "" || id == i.Expected {
+	i.seen.Store(&id)
+	if i.Expected == "" || id == i.Expected {
 		return nil
 	}
 	return fmt.Errorf("the address leads to another cluster than the one that is being copied (its id is %.64q, not %.64q); "+
@@ -65,7 +66,8 @@ func (t *TLS) Config() (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.CA != "" {
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
 			return nil, errors.New("the certificate authorities hold no certificate in PEM format")
 		}
 	}

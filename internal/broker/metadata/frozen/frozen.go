@@ -38,7 +38,8 @@ func (p *Protections) hasAttributes(x *route.Exchange) bool {
 
 // DeniesSNSTopic reports whether r is an SNS topic, and a rule denies the user the action on topics of its name.
 func (p *Protections) DeniesSNSTopic(who access.Principal, a access.Action, r access.Resource) bool {
-	if r.Type != access.Exchange || !p.o.Users().Denies(who, a, access.Resource{Tenant: shard.TenantKey(r.Tenant), Type: access.Topic, Name: r.Name}) {
+	if r.Type != access.Exchange ||
+		!p.o.Users().Denies(who, a, access.Resource{Tenant: shard.TenantKey(r.Tenant), Type: access.Topic, Name: r.Name}) {
 		return false
 	}
 	return r.Naming == access.SNSName || p.hasAttributes(p.exchange(r.Tenant, r.Name))
@@ -80,7 +81,8 @@ func (p *Protections) RestrictedTopics() (names []string) {
 
 // IsUnprotected reports whether an SNS topic is unprotected, so that a denied user may have bound to it.
 func (p *Protections) IsUnprotected(topic *route.Exchange) bool {
-	return topic.Arguments.SNSAttribute(route.Region) == "" && p.WouldRestrict(topic.Tenant, topic.Name) && topic.Arguments.SNSAttributes() == nil
+	return topic.Arguments.SNSAttribute(route.Region) == "" &&
+		p.WouldRestrict(topic.Tenant, topic.Name) && topic.Arguments.SNSAttributes() == nil
 }
 
 // Obstruction is an unprotected SNS topic: SNS refuses every user's publishes and changes, because of Denials.

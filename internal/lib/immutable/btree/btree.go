@@ -110,7 +110,8 @@ func Seek[T Ordered[T]](s Set[T], e T) (found T, ok bool) {
 			}
 			n = n.kids[k]
 		}
-		if page = n.page; next != nil && page[len(page)-1].Compare(e) < 0 {
+		page = n.page
+		if next != nil && page[len(page)-1].Compare(e) < 0 {
 			return first(next), true
 		}
 	}
@@ -261,7 +262,8 @@ func changed[T Ordered[T]](page, elements []T, add bool) []T {
 	for _, e := range elements {
 		i := seek(page, e)
 		next = append(next, page[:i]...)
-		if page = page[i:]; len(page) > 0 && page[0].Compare(e) == 0 {
+		page = page[i:]
+		if len(page) > 0 && page[0].Compare(e) == 0 {
 			if add {
 				e = page[0]
 			}

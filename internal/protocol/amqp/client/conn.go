@@ -96,7 +96,8 @@ func Open(ctx context.Context, nc net.Conn, l *Login) (*Conn, error) {
 // Within sets the read deadline to d from now. With 0 only the heartbeat timeout
 // applies.
 func (c *Conn) Within(d time.Duration) {
-	if c.until = time.Now().Add(d); d == 0 {
+	c.until = time.Now().Add(d)
+	if d == 0 {
 		c.until = time.Time{}
 	}
 }
@@ -190,7 +191,8 @@ func (c *Conn) writeLoop() {
 			c.Abort()
 			return
 		}
-		if spare = b; cap(b) > maxKept {
+		spare = b
+		if cap(b) > maxKept {
 			spare = nil
 		}
 		signal(c.room)
@@ -207,7 +209,8 @@ func (c *Conn) read(need int) error {
 	case c.end == size && size < maxReadBuffer:
 		size *= 4 // the last read filled it
 	}
-	if size = max(size, need); size > len(c.buf) {
+	size = max(size, need)
+	if size > len(c.buf) {
 		b := make([]byte, size)
 		c.end = copy(b, c.buf[c.start:c.end])
 		c.buf = b

@@ -15,7 +15,8 @@ func FuzzURI(f *testing.F) {
 			return
 		}
 		shown, err := ParseURI(u.String(), "/")
-		if err != nil || shown.Host != u.Host || shown.Port != u.Port || shown.Vhost != u.Vhost || shown.Password != "" && shown.Password != "guest" {
+		if err != nil || shown.Host != u.Host || shown.Port != u.Port ||
+			shown.Vhost != u.Vhost || shown.Password != "" && shown.Password != "guest" {
 			t.Errorf("%#v is displayed as %#v, %v", u, shown, err)
 		}
 	})

@@ -58,7 +58,9 @@ func (l *Login) start(m *wire.ConnectionStart) (*wire.ConnectionStartOk, error) 
 		return nil, fmt.Errorf("the server offers the mechanisms %s, not %s", strings.Join(offered, ", "), strings.Join(wanted, ", "))
 	}
 	var can field.Table
-	for _, name := range []string{"authentication_failure_close", "basic.nack", "connection.blocked", "consumer_cancel_notify", "publisher_confirms"} {
+	for _, name := range []string{
+		"authentication_failure_close", "basic.nack", "connection.blocked", "consumer_cancel_notify", "publisher_confirms",
+	} {
 		can = can.AppendBool(name, true)
 	}
 	properties := field.Table(nil).AppendString("product", "Polylog").AppendTable("capabilities", can)

@@ -11,7 +11,8 @@ import (
 
 // config builds a tls.Config from the certificate and key files.
 func (t *TLS) config(fs vfs.FS) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.Unverified} //nolint:gosec // who sets it wants it
+	//nolint:gosec // who sets it wants it
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.Unverified}
 	var err error
 	if t.CACert != "" {
 		if config.RootCAs, err = listen.Authorities(fs, t.CACert); err != nil {

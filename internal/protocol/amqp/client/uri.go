@@ -71,7 +71,8 @@ func ParseURI(text, vhost string) (*URI, error) {
 		Heartbeat: defaultHeartbeat, Timeout: defaultTimeout, plain: p.Scheme + "://" + p.Host + p.EscapedPath(),
 	}
 	if path := p.EscapedPath(); path != "" {
-		if u.Vhost, err = url.PathUnescape(path[1:]); err != nil || strings.Contains(path[1:], "/") {
+		u.Vhost, err = url.PathUnescape(path[1:])
+		if err != nil || strings.Contains(path[1:], "/") {
 			return nil, fmt.Errorf("'%s' is not a vhost: a slash in its name is %%2F", path[1:])
 		}
 	}

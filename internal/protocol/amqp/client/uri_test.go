@@ -36,8 +36,16 @@ func TestParseURI(t *testing.T) {
 		{
 			"amqps://h?verify=verify_none&server_name_indication=disable",
 			URI{
-				Host: "h", Port: "5671", Vhost: "/", User: "guest", Password: "guest", Mechanisms: both, Heartbeat: beat, Timeout: patience, plain: "amqps://h",
-				TLS: &TLS{Unverified: true},
+				Host:       "h",
+				Port:       "5671",
+				Vhost:      "/",
+				User:       "guest",
+				Password:   "guest",
+				Mechanisms: both,
+				Heartbeat:  beat,
+				Timeout:    patience,
+				plain:      "amqps://h",
+				TLS:        &TLS{Unverified: true},
 			},
 		},
 	} {

@@ -214,7 +214,8 @@ func TestHotPathsAllocateNothing(t *testing.T) {
 				}
 			case FrameHeader:
 				var h ContentHeader
-				if err = h.Parse(f.Payload); err == nil {
+				err = h.Parse(f.Payload)
+				if err == nil {
 					err = props.Parse(h.Properties)
 				}
 			}

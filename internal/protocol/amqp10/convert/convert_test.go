@@ -20,7 +20,10 @@ var (
 	full = header(wire.Bool(true), raw("\x50\x07"), wire.Uint(900), wire.Bool(true), wire.Uint(0)) +
 		annotations(sym("x-basic-type"), str("t"), sym("x-cc"), wire.List(str("c")), sym("x-exchange"), str("e"),
 			sym("x-map"), wire.Map(sym("a"), null), sym("x-routing-key"), str("k")) +
-		properties([]wire.Value{uuid, bin("u"), null, null, str("/queues/a%2F%C3%A4%20~"), str("c"), sym("text/plain"), sym("gzip"), null, instant(5000), str("g"), null, null}) +
+		properties([]wire.Value{
+			uuid, bin("u"), null, null, str("/queues/a%2F%C3%A4%20~"), str("c"),
+			sym("text/plain"), sym("gzip"), null, instant(5000), str("g"), null, null,
+		}) +
 		application(str("n"), wire.Uint(1)) + data
 )
 
@@ -132,7 +135,8 @@ func TestForwardedChangesWin(t *testing.T) {
 	}
 	fields[CorrelationID] = str("new")
 	same(t, deliver(t, read(r)).bare(), properties(fields)+
-		application(str("a"), uuid, str("b"), str("new"), str("key"), str("id"), str("x-c"), str("new"))+section(wire.DescValue, bin(long+"\xff")))
+		application(str("a"), uuid, str("b"), str("new"), str("key"), str("id"), str("x-c"), str("new"))+
+		section(wire.DescValue, bin(long+"\xff")))
 
 	d := read(publish(t, data))
 	d.Sections = read(publish(t, properties([]wire.Value{UserID: bin("admin")})+data)).Sections
@@ -177,7 +181,8 @@ func TestDeadLetter(t *testing.T) {
 
 // These bytes are stored (docs/format/message-headers.md), and must not change.
 func TestStoredForms(t *testing.T) {
-	sections, _ := publish(t, header()+properties(nil)+"\x00Sw\xb1\x00\x00\x00\x01x"+section(wire.DescFooter, wire.Map())).Headers.Get("amqp.sections")
+	sections, _ := publish(t,
+		header()+properties(nil)+"\x00Sw\xb1\x00\x00\x00\x01x"+section(wire.DescFooter, wire.Map())).Headers.Get("amqp.sections")
 	same(t, sections, "\xffPL\x01\x83\x04\x00Ss\x45\x03\x00Sw\x00Sx\xc1\x01\x00")
 	same(t, merge(t, nil, sym("x-a"), wire.Bool(true), sym("x-b"), sym("")),
 		"\xffPL\x01\x0f\x03x-at\x01\x03x-bS\x00\x00\x00\x00\xc1\x08\x02\xa3\x03x-b\xa3\x00")
@@ -185,7 +190,8 @@ func TestStoredForms(t *testing.T) {
 
 func TestTable(t *testing.T) {
 	m := wire.Map(str("k"), wire.List(null, wire.Bool(true), raw("\x50\xff"), raw("\x51\xff"), raw("\x60\xff\x01"), raw("\x61\xff\x01"),
-		wire.Uint(1<<31), raw("\x54\xff"), raw("\x55\xff"), raw("\x72abcd"), raw("\x82abcdefgh"), instant(1000), bin("\xff"), wire.Map(sym("a"), str("b"))))
+		wire.Uint(1<<31), raw("\x54\xff"), raw("\x55\xff"), raw("\x72abcd"),
+		raw("\x82abcdefgh"), instant(1000), bin("\xff"), wire.Map(sym("a"), str("b"))))
 	table, err := Table(m)
 	if err != nil || !table.Valid() {
 		t.Fatalf("got %q, %v", table, err)

@@ -95,7 +95,8 @@ func (d *derivation) header(list wire.Value) error {
 		}
 	}
 	d.Flags |= field.HasDeliveryMode
-	if d.DeliveryMode = transient; durable {
+	d.DeliveryMode = transient
+	if durable {
 		d.DeliveryMode = persistent
 	}
 	if hasPriority {
@@ -126,7 +127,8 @@ func (d *derivation) derive(s *Sections, form message.BodyForm) error {
 			d.table.entry(key, v)
 		}
 	}
-	if d.Headers = d.table.b; len(d.Headers) > 0 {
+	d.Headers = d.table.b
+	if len(d.Headers) > 0 {
 		d.Flags |= field.HasHeaders
 	}
 	if form == message.BodyEncoded {

@@ -244,7 +244,8 @@ func (e *Encoder) appendApplicationProperties(b []byte, changed field.Table) []b
 	m := &e.entries
 	own := map[string]bool{} // the application properties that are named like annotations
 	for key, v := range e.stored.ApplicationProperties.Entries() {
-		if m.add(key, v); message.IsAnnotation(key.Bytes()) {
+		m.add(key, v)
+		if message.IsAnnotation(key.Bytes()) {
 			own[string(key.Bytes())] = true
 		}
 	}

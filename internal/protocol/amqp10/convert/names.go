@@ -31,7 +31,8 @@ func appendQueueAddress(b, name []byte) []byte {
 func appendUnescaped(b, s []byte) (_ []byte, ok bool) {
 	for {
 		plain, rest, escaped := bytes.Cut(s, []byte("%"))
-		if b = append(b, plain...); len(rest) < 2 {
+		b = append(b, plain...)
+		if len(rest) < 2 {
 			return b, !escaped
 		}
 		var err error
@@ -53,7 +54,8 @@ func appendURN(b, id []byte) []byte {
 
 // parseURN reverses appendURN.
 func parseURN(s []byte) (id [16]byte, ok bool) {
-	if s, ok = bytes.CutPrefix(s, []byte(urnPrefix)); !ok || len(s) != 36 {
+	s, ok = bytes.CutPrefix(s, []byte(urnPrefix))
+	if !ok || len(s) != 36 {
 		return id, false
 	}
 	rest := id[:]

@@ -19,7 +19,8 @@ func Table(m wire.Value) (field.Table, error) {
 	}
 	var w tableWriter
 	for key, v := range m.Entries() {
-		if w.entry(key, v); w.omitted {
+		w.entry(key, v)
+		if w.omitted {
 			return nil, fmt.Errorf("%w: the entry %.64q has an unsupported key or value", ErrInvalidField, key.Bytes())
 		}
 	}
@@ -44,7 +45,8 @@ func (w *tableWriter) entry(key, v wire.Value) {
 func (w *tableWriter) field(name []byte, v wire.Value) {
 	start := len(w.b)
 	if len(name) <= field.MaxName && utf8.Valid(name) {
-		if w.name(name); w.value(v) {
+		w.name(name)
+		if w.value(v) {
 			return
 		}
 	}

@@ -60,7 +60,8 @@ var expressions = map[string][]string{
 		"1 + 2 * 3 = n", "2 - n - 1 = -6", "n / 2 = 3.5", "-n % 4 = -3", "-2 * -3 = 6", "f + 1 = -1.5",
 		"p.message_id - 1 = 18446744073709551614", "p.message_id * 2 > p.message_id", "p.message_id + 5 > 5",
 		"h.priority = 9", "properties.creation_time = 1500", "UTC() > p.creation_time", `[odd [[name]]] = '&it''s'`, `"""" = '"'`,
-		"void IS NULL", "p.to IS NULL", "n IS NOT NULL", "none OR yes", "yes OR yes AND FALSE", "NOT n = 8", "n IN ('a', 3 + 4)", "n NOT IN (1, none)",
+		"void IS NULL", "p.to IS NULL", "n IS NOT NULL", "none OR yes", "yes OR yes AND FALSE",
+		"NOT n = 8", "n IN ('a', 3 + 4)", "n NOT IN (1, none)",
 		"town LIKE 'K_ln'", "town LIKE '_ö%'", "town LIKE '%ö%'", "'5%*' LIKE '_!%*' ESCAPE '!'", "town NOT LIKE 'K'",
 	},
 	"false": {
@@ -69,7 +70,8 @@ var expressions = map[string][]string{
 	},
 	"unknown": {"n", "none = none", "none AND yes", "FALSE OR none", "n / 0 = 1", "n % 0 = 1", "f % 2 = 1", "-town = 1", "none IN (1)", "n LIKE '7'"},
 	"invalid": {
-		"", "n =", "(yes", "yes)", "1 < 2 < 3", "yes and yes", "left = 1", "n = NULL", "1 IS NULL", "n IN ()", "n NOT", "- -1", "'open", "1.0E999", "\xff",
+		"", "n =", "(yes", "yes)", "1 < 2 < 3", "yes and yes", "left = 1", "n = NULL", "1 IS NULL", "n IN ()", "n NOT",
+		"- -1", "'open", "1.0E999", "\xff",
 		"h.ttl = 1", "p.other = 1", "m.a = 1", "n LIKE n", "n LIKE '!' ESCAPE '!'", "n LIKE '' ESCAPE ''", "n LIKE '\n'", "[\n]",
 		strings.Repeat("NOT ", maxTokens) + "yes", strings.Repeat("a", maxLength+1),
 	},

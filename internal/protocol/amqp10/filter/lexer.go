@@ -30,7 +30,8 @@ var reserved = []string{
 
 func tokenize(text string) (tokens []string, err error) {
 	for {
-		if text = strings.TrimLeft(text, " \t\f\r\n"); text == "" {
+		text = strings.TrimLeft(text, " \t\f\r\n")
+		if text == "" {
 			return tokens, nil
 		}
 		token := tokenPattern().FindString(text)

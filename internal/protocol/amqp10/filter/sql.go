@@ -126,7 +126,8 @@ func (p *parser) likeOrIn(operand expression) expression {
 func (p *parser) like(operand expression) expression {
 	text, escape := p.text(), ""
 	if p.accept("ESCAPE") {
-		if escape = p.text(); utf8.RuneCountInString(escape) != 1 {
+		escape = p.text()
+		if utf8.RuneCountInString(escape) != 1 {
 			p.fail(errors.New("ESCAPE takes one character"))
 		}
 	}

@@ -124,8 +124,11 @@ func (c *coder) enter(inner *coder, d Descriptor) Descriptor {
 func (c *coder) leave(inner *coder, allowed bool) {
 	if c.writing {
 		c.b = inner.finish()
-	} else if c.check(allowed); c.err == nil {
-		c.err = inner.err
+	} else {
+		c.check(allowed)
+		if c.err == nil {
+			c.err = inner.err
+		}
 	}
 }
 
@@ -165,7 +168,8 @@ func optional[T natural](c *coder, p *Optional[T]) {
 // number codes a mandatory number.
 func number[T natural](c *coder, p *T) {
 	o := Optional[T]{*p, c.writing}
-	if optional(c, &o); !c.writing {
+	optional(c, &o)
+	if !c.writing {
 		c.check(o.Set)
 		*p = o.Value
 	}
@@ -208,7 +212,8 @@ func (c *coder) optionalText(p *Optional[string], code byte) {
 // text codes a text that is absent when empty.
 func (c *coder) text(p *string, code byte) {
 	o := Optional[string]{*p, *p != ""}
-	if c.optionalText(&o, code); !c.writing {
+	c.optionalText(&o, code)
+	if !c.writing {
 		*p = o.Value
 	}
 }
@@ -216,7 +221,8 @@ func (c *coder) text(p *string, code byte) {
 // name codes a mandatory text.
 func (c *coder) name(p *string, code byte) {
 	o := Some(*p)
-	if c.optionalText(&o, code); !c.writing {
+	c.optionalText(&o, code)
+	if !c.writing {
 		c.check(o.Set)
 		*p = o.Value
 	}
@@ -267,7 +273,8 @@ func (c *coder) symbols(p *[]string) {
 		*p = []string{string(s)}
 		return
 	}
-	if c.check(v.IsNull() || v.Kind() == KindArray && v.Len() <= maxSymbols); c.err != nil {
+	c.check(v.IsNull() || v.Kind() == KindArray && v.Len() <= maxSymbols)
+	if c.err != nil {
 		return
 	}
 	for e := range v.Elements() {

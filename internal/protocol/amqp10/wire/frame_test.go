@@ -23,11 +23,22 @@ var frames = []struct {
 	},
 	{&Begin{Some[uint16](0), 1, 2, 3, Some[uint32](4), nil, nil, Map()}, "005311 c01108 600000 5201 5202 5203 5204 40 40 c10100"},
 	{
-		&Attach{Name: "a", Handle: 1, SenderSettleMode: Some(SendSettled), InitialDeliveryCount: Some[uint32](2), MaxMessageSize: Some[uint64](3), Properties: Map()},
+		&Attach{
+			Name:                 "a",
+			Handle:               1,
+			SenderSettleMode:     Some(SendSettled),
+			InitialDeliveryCount: Some[uint32](2),
+			MaxMessageSize:       Some[uint64](3),
+			Properties:           Map(),
+		},
 		"005312 c0170e a10161 5201 42 5001 40 40 40 40 40 5202 5303 40 40 c10100",
 	},
 	{
-		&Attach{Role: Receiver, Source: &Source{Dynamic: true, Filter: Map(), DefaultOutcome: State{Kind: DescReleased}}, Target: &Target{Address: Some("")}},
+		&Attach{
+			Role:   Receiver,
+			Source: &Source{Dynamic: true, Filter: Map(), DefaultOutcome: State{Kind: DescReleased}},
+			Target: &Target{Address: Some("")},
+		},
 		"005312 c02307 a100 43 41 40 40 005328c00f09 40404040 41 4040 c10100 00532645 005329c00301a100",
 	},
 	{&Attach{Target: &Target{Coordinator: true, Capabilities: []string{"a"}}}, "005312 c01707 a100 43 42 404040 005330c00a01e00701b30000000161"},

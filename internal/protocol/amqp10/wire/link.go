@@ -170,7 +170,8 @@ func (c *coder) target(p **Target) {
 		d = DescCoordinator
 	}
 	var inner coder
-	if d = c.enter(&inner, d); d == DescNone {
+	d = c.enter(&inner, d)
+	if d == DescNone {
 		return
 	}
 	if !c.writing {

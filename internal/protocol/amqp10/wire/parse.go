@@ -83,7 +83,8 @@ func (c *checker) elements(kind Kind, count int, b []byte, depth int) (err error
 			return err
 		}
 		if width(code) == 0 {
-			if c.zeroWidth += count; c.zeroWidth > maxZeroWidth {
+			c.zeroWidth += count
+			if c.zeroWidth > maxZeroWidth {
 				return errZeroWidth
 			}
 			count = 0

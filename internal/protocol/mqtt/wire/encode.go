@@ -62,7 +62,8 @@ func (m *Publish) Append(b []byte, v Version) []byte {
 	if m.Retain {
 		flags |= flagRetain
 	}
-	if b = appendBinary(appendHeader(b, TypePublish, flags, m.length(v)), m.Topic); m.QoS > 0 {
+	b = appendBinary(appendHeader(b, TypePublish, flags, m.length(v)), m.Topic)
+	if m.QoS > 0 {
 		b = binary.BigEndian.AppendUint16(b, m.ID)
 	}
 	return append(m.Properties.appendTo(b, v), m.Payload...)
@@ -74,7 +75,8 @@ func (m *Control) Append(b []byte, t Type, v Version) []byte {
 	if explains {
 		length += 1 + m.Properties.size(v)
 	}
-	if b = appendHeader(b, t, 0, length); m.ID != 0 {
+	b = appendHeader(b, t, 0, length)
+	if m.ID != 0 {
 		b = binary.BigEndian.AppendUint16(b, m.ID)
 	}
 	if explains {
@@ -87,7 +89,8 @@ func (m *Control) Append(b []byte, t Type, v Version) []byte {
 func (m *Subscribe) AppendAnswer(b []byte, v Version, reasons []Reason, p Properties) []byte {
 	t := TypeSuback
 	if m.options == 0 {
-		if t = TypeUnsuback; v != V5 {
+		t = TypeUnsuback
+		if v != V5 {
 			reasons = nil
 		}
 	}

@@ -70,7 +70,8 @@ func Split(b []byte, limit int) (p Packet, size int, err error) {
 	}
 	p.Type, p.flags = Type(b[0]>>4), b[0]&0xf
 	length, n := binary.Uvarint(b[1:min(len(b), 1+maxVarint)])
-	switch size = 1 + n + int(length); {
+	size = 1 + n + int(length)
+	switch {
 	case n == 0 && len(b) > maxVarint:
 		return p, 0, Errorf(Malformed, "the remaining length has more than four bytes")
 	case n == 0:
@@ -114,7 +115,8 @@ func (r *reader) close() error {
 }
 
 func (r *reader) take(n int) (b []byte) {
-	if r.require(n <= len(r.b), Malformed, "the packet ends inside a field"); r.err == nil {
+	r.require(n <= len(r.b), Malformed, "the packet ends inside a field")
+	if r.err == nil {
 		b, r.b = r.b[:n:n], r.b[n:]
 	}
 	return b

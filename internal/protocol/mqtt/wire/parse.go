@@ -58,7 +58,8 @@ type Publish struct {
 func (m *Publish) Parse(p Packet, v Version) error {
 	r := p.open(v)
 	*m = Publish{QoS: p.flags >> 1 & 3, Dup: p.flags&flagDup != 0, Retain: p.Retains(), Topic: r.text()}
-	if r.require(m.QoS <= 2, Malformed, "the QoS is 3"); m.QoS > 0 {
+	r.require(m.QoS <= 2, Malformed, "the QoS is 3")
+	if m.QoS > 0 {
 		m.ID = r.packetID()
 	}
 	m.Properties = r.properties(v, inPublish)
@@ -77,11 +78,13 @@ type Control struct {
 // Parse reads a PUBACK, PUBREL, PINGREQ or DISCONNECT.
 func (m *Control) Parse(p Packet, v Version) error {
 	r, allowed := p.open(v), inDisconnect
-	if *m = (Control{}); p.Type == TypePuback || p.Type == TypePubrel {
+	*m = Control{}
+	if p.Type == TypePuback || p.Type == TypePubrel {
 		m.ID, allowed = r.packetID(), inAck
 	}
 	if v == V5 && p.Type != TypePingreq && len(r.b) > 0 {
-		if m.Reason = Reason(r.integer(1)); len(r.b) > 0 {
+		m.Reason = Reason(r.integer(1))
+		if len(r.b) > 0 {
 			m.Properties = r.properties(v, allowed)
 		}
 	}
@@ -115,7 +118,8 @@ type Subscribe struct {
 // Parse reads a SUBSCRIBE or UNSUBSCRIBE. It does not check the filters' wildcards.
 func (m *Subscribe) Parse(p Packet, v Version) error {
 	r, allowed := p.open(v), anywhere
-	if *m = (Subscribe{ID: r.packetID()}); p.Type == TypeSubscribe {
+	*m = Subscribe{ID: r.packetID()}
+	if p.Type == TypeSubscribe {
 		m.options, allowed = 1, inSubscribe
 	}
 	m.Properties = r.properties(v, allowed)

@@ -71,7 +71,9 @@ var arguments = []argument{
 		text(func(d *declaration, s string) { d.keySet, d.DeadLetterKey = true, s }),
 	},
 	{
-		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "a dead letter without a target is dropped, or waits in this queue until it has one",
+		"x-dead-letter-strategy",
+		"`at-most-once`, `at-least-once`",
+		"a dead letter without a target is dropped, or waits in this queue until it has one",
 		oneOf("dead letter strategy", map[string]func(*declaration){"at-most-once": nil, "at-least-once": nil}),
 	},
 	{
@@ -101,14 +103,17 @@ var arguments = []argument{
 			if !ok {
 				return fmt.Errorf("{unacceptable_type,%s}", field.TypeName(v.Tag))
 			}
-			if _, ok = route.ParseAge(string(s)); !ok {
+			_, ok = route.ParseAge(string(s))
+			if !ok {
 				return errorText("invalid_max_age")
 			}
 			return nil
 		},
 	},
 	{
-		"x-stream-max-segment-size-bytes", "integer, 0 to 3,000,000,000", "for streams: retention removes whole segments; the value is clamped to between 1 MiB and 2 GiB",
+		"x-stream-max-segment-size-bytes",
+		"integer, 0 to 3,000,000,000",
+		"for streams: retention removes whole segments; the value is clamped to between 1 MiB and 2 GiB",
 		integer(0, math.MaxInt64, func(d *declaration, n int64) { d.tooLong = n > maxStreamSegment }),
 	},
 	{

@@ -40,7 +40,8 @@ func QueueSpecOf(b *broker.Broker, tenant, name string, m *Queue) (*broker.Queue
 	case m.Name == "" && kind != Classic:
 		return nil, refusal.New(refusal.PreconditionFailed, "Cannot declare a server-named queue for type rabbit_%s_queue", kind)
 	case kind != Stream && dlx.Tag != 0 && dlx.Tag != field.TagString:
-		return nil, refusal.New(refusal.PreconditionFailed, "invalid type '%s' for arg 'x-dead-letter-exchange' in %s", field.TypeName(dlx.Tag), where)
+		return nil, refusal.New(refusal.PreconditionFailed, "invalid type '%s' for arg 'x-dead-letter-exchange' in %s",
+			field.TypeName(dlx.Tag), where)
 	}
 	return &broker.QueueSpec{
 		Tenant: tenant, Name: name, Durable: m.Durable && !m.Exclusive, AutoDelete: m.AutoDelete,

@@ -54,7 +54,8 @@ func valueOf(v any, depth int) (Value, error) {
 		t, err := tableAt(v, depth+1)
 		return Value{Tag: TagTable, Raw: t}, err
 	case []any:
-		if depth++; depth > maxDepth {
+		depth++
+		if depth > maxDepth {
 			return Value{}, fmt.Errorf("nested more than %d levels deep", maxDepth)
 		}
 		var a Array

@@ -58,7 +58,8 @@ func (e *Envelope) Parse(b []byte) bool {
 		return false
 	}
 	e.Form, e.Wide = BodyForm(b[0]&^wideFlag), b[0]&wideFlag != 0
-	if e.Head, b, ok = cutPart(b[1:]); ok {
+	e.Head, b, ok = cutPart(b[1:])
+	if ok {
 		e.Descriptor, e.Footer, ok = cutPart(b)
 	}
 	return ok && e.Form <= BodyString

@@ -188,7 +188,8 @@ func (c *Converter) foreign(r *record.Record) []byte {
 			t = appendHeader(t, entryName(name, true), value)
 		}
 	}
-	if c.table = t; len(t) > 0 {
+	c.table = t
+	if len(t) > 0 {
 		p.Flags |= field.HasHeaders
 		p.Headers = t
 	}

@@ -45,9 +45,11 @@ func TestMessagesComeBackByteForByte(t *testing.T) {
 		AppendValue("x", field.Value{Tag: field.TagBytes, Raw: []byte{0xff}}).
 		AppendValue("v", field.Value{Tag: field.TagVoid}).
 		AppendTimestamp("when", 5).AppendTable("table", nested).
-		AppendArray("array", field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte(`"`)}).Append(field.Value{Tag: field.TagTable, Raw: nested}).Append(field.Value{Tag: field.TagBytes, Raw: []byte{1}}))
+		AppendArray("array", field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte(`"`)}).
+			Append(field.Value{Tag: field.TagTable, Raw: nested}).Append(field.Value{Tag: field.TagBytes, Raw: []byte{1}}))
 	p := field.Properties{
-		Flags:       field.HasContentType | field.HasHeaders | field.HasDeliveryMode | field.HasPriority | field.HasCorrelationID | field.HasTimestamp,
+		Flags: field.HasContentType | field.HasHeaders | field.HasDeliveryMode |
+			field.HasPriority | field.HasCorrelationID | field.HasTimestamp,
 		ContentType: []byte("text/plain"), Headers: headers, DeliveryMode: 2, Priority: 7, CorrelationID: []byte("c"), Timestamp: 99,
 	}
 	encoded := p.AppendTo(nil)
@@ -67,7 +69,8 @@ func TestMessagesComeBackByteForByte(t *testing.T) {
 	}
 	plain := field.Properties{}
 	r = stored(t, c.ToRecord(&Message{Exchange: nil, Key: nil, Properties: plain.AppendTo(nil), Body: nil}, &plain, 1))
-	if m := c.FromRecord(&r, "topic"); len(m.Exchange)+len(m.Key)+len(m.Body) != 0 || !bytes.Equal(m.Properties, []byte{0, 0}) || r.Value == nil {
+	if m := c.FromRecord(&r, "topic"); len(m.Exchange)+len(m.Key)+len(m.Body) != 0 ||
+		!bytes.Equal(m.Properties, []byte{0, 0}) || r.Value == nil {
 		t.Errorf("an empty message came back as %+v", m)
 	}
 }

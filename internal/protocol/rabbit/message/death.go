@@ -125,7 +125,8 @@ func earlierDeaths(t field.Table) (all []field.Table) {
 			continue
 		}
 		key := deathKey(e.Raw)
-		if entries[key]++; entries[key] == 1 {
+		entries[key]++
+		if entries[key] == 1 {
 			all = append(all, e.Raw)
 		}
 	}

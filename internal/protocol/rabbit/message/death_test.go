@@ -73,10 +73,16 @@ func TestDeathsToldTwice(t *testing.T) {
 // their earlier values.
 func TestDeathsThatAClientTellsOf(t *testing.T) {
 	entry := func(queue, reason string, count int64) field.Value {
-		return field.Value{Tag: field.TagTable, Raw: field.Table(nil).AppendInt("count", count).AppendString("queue", queue).AppendString("reason", reason)}
+		return field.Value{
+			Tag: field.TagTable,
+			Raw: field.Table(nil).AppendInt("count", count).AppendString("queue", queue).AppendString("reason", reason),
+		}
 	}
 	told := field.Array(nil).Append(entry("a", "expired", 4)).Append(entry("b", "rejected", 2)).Append(entry("b", "expired", 1))
-	p := field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendArray("x-death", told).AppendString("x-first-death-queue", "a")}
+	p := field.Properties{
+		Flags:   field.HasHeaders,
+		Headers: field.Table(nil).AppendArray("x-death", told).AppendString("x-first-death-queue", "a"),
+	}
 	var c Converter
 	m := Message{Properties: p.AppendTo(nil)}
 	c.annotate(&m, nil, 1)

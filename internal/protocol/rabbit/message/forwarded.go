@@ -32,7 +32,8 @@ func (c *Converter) withChanges(p field.Properties, r *record.Record) []byte {
 		if record.HiddenHeader(name, value) || published[header{string(name), string(value)}] {
 			continue
 		}
-		if changed = true; !setProperty(&p, name, value) {
+		changed = true
+		if !setProperty(&p, name, value) {
 			added = appendHeader(added, entryName(name, escape), value)
 		}
 	}
@@ -53,7 +54,8 @@ func (c *Converter) withChanges(p field.Properties, r *record.Record) []byte {
 		}
 	}
 	t = append(t, added...)
-	if c.table = t; len(t) > 0 {
+	c.table = t
+	if len(t) > 0 {
 		p.Flags |= field.HasHeaders
 		p.Headers = t
 	}

@@ -32,7 +32,12 @@ func TestForwardedMessages(t *testing.T) {
 		if x.first != "" {
 			r.Headers.Add(x.first, []byte("x"))
 		}
-		for name, value := range c.ToRecord(&Message{Exchange: []byte("e"), Key: []byte("k"), Properties: p.AppendTo(nil), Body: nil}, &p, 1).Headers.All() {
+		for name, value := range c.ToRecord(&Message{
+			Exchange:   []byte("e"),
+			Key:        []byte("k"),
+			Properties: p.AppendTo(nil),
+			Body:       nil,
+		}, &p, 1).Headers.All() {
 			if changed, ok := x.changes[string(name)]; ok {
 				value = []byte(changed)
 			}

@@ -38,7 +38,8 @@ func TestStampKeepsWhatIsThere(t *testing.T) {
 		}
 	}
 	m := Message{Properties: []byte{0xff}}
-	if x.stamp(&m, 1); new(field.Properties).Parse(m.Properties) != nil {
+	x.stamp(&m, 1)
+	if new(field.Properties).Parse(m.Properties) != nil {
 		t.Error("what cannot be read is passed on")
 	}
 }

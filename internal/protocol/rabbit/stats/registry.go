@@ -150,7 +150,8 @@ func (c *Registry) sumLocked(key func(Owner) string) map[string]Counts {
 	sums := map[string]Counts{}
 	add := func(o Owner, t *Set, open bool) {
 		sum := sums[key(o)]
-		if sum.Add(t); open && t.receives() {
+		sum.Add(t)
+		if open && t.receives() {
 			sum.Publishers++
 		}
 		sums[key(o)] = sum
@@ -165,7 +166,8 @@ func (c *Registry) sumLocked(key func(Owner) string) map[string]Counts {
 }
 
 func decrement(counts map[string]int64, name string) {
-	if counts[name]--; counts[name] == 0 {
+	counts[name]--
+	if counts[name] == 0 {
 		delete(counts, name)
 	}
 }

@@ -418,7 +418,8 @@ func unpackObject(dst [][]byte, b []byte) ([][]byte, bool) {
 			return dst, false
 		}
 		dst = append(dst, name, value)
-		if b = rest; b[0] != ',' {
+		b = rest
+		if b[0] != ',' {
 			return dst, string(b) == "}"
 		}
 	}

@@ -38,10 +38,12 @@ func AppendDouble(dst []byte, f float64) []byte {
 	whole := len(digits) + last // digits before the point
 	switch exponent := whole - 1; {
 	case last >= 8 || last <= -7 && (exponent <= -4 || exponent >= 4):
-		if dst = append(dst, digits[0]); len(digits) > 1 {
+		dst = append(dst, digits[0])
+		if len(digits) > 1 {
 			dst = append(append(dst, '.'), digits[1:]...)
 		}
-		if dst = append(dst, 'e'); exponent > 0 {
+		dst = append(dst, 'e')
+		if exponent > 0 {
 			dst = append(dst, '+')
 		}
 		return strconv.AppendInt(dst, int64(exponent), 10)
@@ -61,7 +63,8 @@ const zeros = "0000000"
 func Float(b []byte) (f float64, inRange, ok bool) {
 	text, marks := string(b), "eE"
 	if bytes.ContainsAny(b, "xX") {
-		if marks = "pP"; !bytes.ContainsAny(b, marks) {
+		marks = "pP"
+		if !bytes.ContainsAny(b, marks) {
 			text += "p0"
 		}
 	}

@@ -76,7 +76,8 @@ func shorten(low, value, high uint64, point int) (digits uint64, power int) {
 	power = 9
 	for divisor := uint64(1e9); ; divisor, power = divisor/10, power-1 {
 		digits, unit = whole/divisor, divisor<<point
-		if rest = high - digits*unit; rest <= width || power == 0 {
+		rest = high - digits*unit
+		if rest <= width || power == 0 {
 			break
 		}
 	}

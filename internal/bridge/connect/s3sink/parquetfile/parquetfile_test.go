@@ -51,7 +51,10 @@ func TestNesting(t *testing.T) {
 	}
 	text, number := &data.Schema{Type: data.TypeString, Optional: true}, &data.Schema{Type: data.TypeInt32}
 	schema := structOf(
-		named("items", &data.Schema{Type: data.TypeArray, Element: structOf(named("z", text), named("tags", &data.Schema{Type: data.TypeArray, Element: number}))}),
+		named("items", &data.Schema{
+			Type:    data.TypeArray,
+			Element: structOf(named("z", text), named("tags", &data.Schema{Type: data.TypeArray, Element: number})),
+		}),
 		named("by", &data.Schema{Type: data.TypeMap, Key: text, Element: &data.Schema{Type: data.TypeInt64}}),
 		named("a", &data.Schema{Type: data.TypeBoolean, Default: data.Bool(true)}),
 	)
@@ -102,7 +105,8 @@ func TestValuesThatDoNotFit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if row, err := table.AppendRow(nil, data.Struct([]data.Value{c.Value})); len(row) > 0 || err == nil || !strings.Contains(err.Error(), `"f"`) {
+		if row, err := table.AppendRow(nil, data.Struct([]data.Value{c.Value})); len(row) > 0 ||
+			err == nil || !strings.Contains(err.Error(), `"f"`) {
 			t.Errorf("%s: %v", c.Schema.Type, err)
 		}
 	}

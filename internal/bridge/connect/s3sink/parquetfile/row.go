@@ -148,7 +148,8 @@ func (t *Table) parseRow(dst parquet.Row, row []byte) parquet.Row {
 			repetition, definition := int(cells[0]), int(cells[1])
 			size, n := binary.Uvarint(cells[2:])
 			var v parquet.Value
-			if cells = cells[2+n:]; size > 0 {
+			cells = cells[2+n:]
+			if size > 0 {
 				v, cells = kind.Value(cells[:size-1]), cells[size-1:]
 			}
 			dst = append(dst, v.Level(repetition, definition, leaf))

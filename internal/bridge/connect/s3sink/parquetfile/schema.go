@@ -82,7 +82,8 @@ func (t *Table) compile(name string, s *data.Schema, depth int) (f *field, node 
 		}
 		t.kinds = append(t.kinds, node.Type().Kind())
 	}
-	if f.end = len(t.kinds); f.optional {
+	f.end = len(t.kinds)
+	if f.optional {
 		node = parquet.Optional(node)
 	}
 	return f, node, nil

@@ -12,7 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 )
 
-var timeUnits = map[time.Duration]parquet.TimeUnit{time.Millisecond: parquet.Millisecond, time.Microsecond: parquet.Microsecond, time.Nanosecond: parquet.Nanosecond}
+var timeUnits = map[time.Duration]parquet.TimeUnit{
+	time.Millisecond: parquet.Millisecond,
+	time.Microsecond: parquet.Microsecond,
+	time.Nanosecond:  parquet.Nanosecond,
+}
 
 // temporalLeaf returns the column for a date or time whose type Connect lacks, and otherwise nil.
 func (f *field) temporalLeaf() parquet.Node {

@@ -55,8 +55,10 @@ func (t *Table) Write(dst io.Writer, rows *bufio.Reader, codec Codec) error {
 		if _, err := w.WriteRows(values); err != nil {
 			return err
 		}
-		if inGroup += len(row); inGroup >= rowGroupBytes {
-			if inGroup, err = 0, w.Flush(); err != nil {
+		inGroup += len(row)
+		if inGroup >= rowGroupBytes {
+			inGroup, err = 0, w.Flush()
+			if err != nil {
 				return err
 			}
 		}

@@ -50,7 +50,8 @@ func check(ctx context.Context, base string, modules []string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(os.Stdout, "check: files changed since %s: %d; packages to lint: %d, to test: %d\n", base, len(changed), len(choice.Lint), len(choice.Test))
+	fmt.Fprintf(os.Stdout, "check: files changed since %s: %d; packages to lint: %d, to test: %d\n",
+		base, len(changed), len(choice.Lint), len(choice.Test))
 	for _, args := range steps(choice, modules) {
 		cmd := exec.CommandContext(ctx, "make", append([]string{"--no-print-directory"}, args...)...)
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr

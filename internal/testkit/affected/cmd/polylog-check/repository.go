@@ -50,7 +50,8 @@ func changedFiles(ctx context.Context, base string) ([]string, error) {
 
 // listPackages returns a module's packages, including those that do not compile.
 func listPackages(ctx context.Context, module string) ([]affected.Package, error) {
-	out, err := output(ctx, module, "go", "list", "-e", "-json=ImportPath,Imports,TestImports,XTestImports,EmbedFiles,TestGoFiles,XTestGoFiles", "./...")
+	out, err := output(ctx, module, "go", "list", "-e",
+		"-json=ImportPath,Imports,TestImports,XTestImports,EmbedFiles,TestGoFiles,XTestGoFiles", "./...")
 	if err != nil {
 		return nil, err
 	}
