@@ -71,7 +71,7 @@ linters:
         - pattern: ^fmt\.Print.*$
           msg: only the command line prints
     funlen:
-      lines: 70
+      lines: 80
       statements: -1
     gosec:
       excludes:

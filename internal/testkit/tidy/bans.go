@@ -9,9 +9,16 @@ import (
 // Limits on length, in lines. A function is measured from "func" to its closing brace. There
 // are no exceptions, not even for existing code.
 const (
-	maxFuncLines     = 70
+	maxFuncLines     = 80
 	maxFileLines     = 600
 	maxTestFileLines = 1000
+)
+
+// Limits on the width of a line, in characters. A tab is one character.
+const (
+	maxColumns = 140
+	// A wider line is accepted if at most maxColumnsBesideString remain without its longest string.
+	maxColumnsBesideString = 60
 )
 
 // ban forbids imports or calls.

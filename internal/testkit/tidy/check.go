@@ -37,6 +37,7 @@ func check(pkgs []pkg) []violation {
 			in.shipped(p.path, f)
 			in.bans(p.path, f)
 			in.lengths(f)
+			in.layout(f)
 			in.names(f)
 			in.noProposals(p.path, f)
 			in.consoleUsesOps(p.path, f)

@@ -26,6 +26,7 @@ type pkg struct {
 type file struct {
 	name string // relative to the repository
 	test bool
+	text string
 	fset *token.FileSet
 	ast  *ast.File
 }
@@ -93,7 +94,7 @@ func parse(name string, src []byte) (*file, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parsing: %w", err)
 	}
-	return &file{name: name, test: strings.HasSuffix(name, "_test.go"), fset: fset, ast: tree}, nil
+	return &file{name: name, test: strings.HasSuffix(name, "_test.go"), text: string(src), fset: fset, ast: tree}, nil
 }
 
 // line returns the line of a position in the file.

@@ -43,6 +43,29 @@ func TestProjectRules(t *testing.T) {
 	}
 }
 
+// TestLayoutOutsideTheLayers checks the modules to which the other rules do not apply.
+func TestLayoutOutsideTheLayers(t *testing.T) {
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := &inspector{}
+	for _, sub := range []string{"examples", "packaging"} {
+		pkgs, err := load(root, sub)
+		if err != nil || len(pkgs) == 0 {
+			t.Fatalf("module %q has no packages: %v", sub, err)
+		}
+		for _, p := range pkgs {
+			for _, f := range p.files {
+				in.layout(f)
+			}
+		}
+	}
+	for _, b := range in.found {
+		t.Error(b)
+	}
+}
+
 // TestArchitectureShowsTheLayers compares the folders of internal/, the table of layers and
 // the table in ARCHITECTURE.md, which lists the highest layer first.
 func TestArchitectureShowsTheLayers(t *testing.T) {
@@ -203,10 +226,10 @@ var planted = []struct {
 	{"client SDK where it belongs", "test/kafka/c_test.go", doc + `package p; import _ "github.com/twmb/franz-go/pkg/kgo"`, ""},
 
 	{"no package comment", "internal/store/s.go", "package p", "no package comment"},
-	{"long function", "internal/store/s.go", doc + "package p\nfunc f() {" + lines(maxFuncLines) + "}", "function f has 71 lines"},
+	{"long function", "internal/store/s.go", doc + "package p\nfunc f() {" + lines(maxFuncLines) + "}", "function f has 81 lines"},
 	{"function at the limit", "internal/store/s.go", doc + "package p\nfunc f() {" + lines(maxFuncLines-1) + "}", ""},
-	{"long method in a test", "internal/store/s_test.go", doc + "package p\ntype T int\nfunc (T) f() {" + lines(maxFuncLines) + "}", "function f has 71 lines"},
-	{"long literal", "internal/store/s.go", doc + "package p\nvar f = func() {" + lines(maxFuncLines) + "}", "function literal has 71 lines"},
+	{"long method in a test", "internal/store/s_test.go", doc + "package p\ntype T int\nfunc (T) f() {" + lines(maxFuncLines) + "}", "function f has 81 lines"},
+	{"long literal", "internal/store/s.go", doc + "package p\nvar f = func() {" + lines(maxFuncLines) + "}", "function literal has 81 lines"},
 	{"long file", "internal/store/s.go", doc + "package p" + lines(maxFileLines), "the limit is 600"},
 	{"file at the limit", "internal/store/s.go", doc + "package p" + lines(maxFileLines-2), ""},
 	{"long test file", "internal/store/s_test.go", doc + "package p" + lines(maxTestFileLines), "the limit is 1000"},
