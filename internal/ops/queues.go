@@ -77,8 +77,12 @@ func (o *Operator) summarizeQueue(q *queues.Queue, silent Silent) apitypes.Queue
 	}
 	s, rates := q.Stats(), o.node.Sampler().Rates(q)
 	bounds, _ := p.LastBounds()
-	out.Ready, out.Unacked, out.Scheduled, out.Dying, out.Bytes, out.Consumers =
-		s.Ready, s.Unacked, s.Scheduled, s.DeadLettering, s.Bytes, s.Consumers
+	out.Ready = s.Ready
+	out.Unacked = s.Unacked
+	out.Scheduled = s.Scheduled
+	out.Dying = s.DeadLettering
+	out.Bytes = s.Bytes
+	out.Consumers = s.Consumers
 	out.Published, out.Delivered, out.Redelivered, out.Settled = s.Published, s.Delivered, s.Redelivered, s.Settled
 	out.PublishRate, out.SettleRate, out.FirstOffset, out.NextOffset = rates.Published, rates.Settled, int64(bounds.Start), int64(bounds.High)
 	if f := p.FailedRead(); f != nil {

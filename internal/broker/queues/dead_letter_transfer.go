@@ -55,8 +55,9 @@ func (d *dispatcher) transferDead() {
 	total := 0
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
 		if d.Set().Settled(dead.Offset) { // a client has deleted it just as it was dead-lettered, and the log may lack it by now
-			t.deaths, t.sizes, t.deliveries =
-				append(t.deaths, dead), append(t.sizes, 0), append(t.deliveries, lease.Delivery{Outcome: removal.Dropped})
+			t.deaths = append(t.deaths, dead)
+			t.sizes = append(t.sizes, 0)
+			t.deliveries = append(t.deliveries, lease.Delivery{Outcome: removal.Dropped})
 			continue
 		}
 		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)

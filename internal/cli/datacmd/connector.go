@@ -365,8 +365,8 @@ func (a *app) connectorOffsets() *cobra.Command {
 		Short: "Print a connector's offsets as JSON, or change those of a stopped one",
 		Args:  command.Args(1, 1),
 	}
-	set, reset := cmd.Flags().String("set", "", "new offsets, as JSON in the form that is printed"),
-		cmd.Flags().Bool("reset", false, "forget all offsets")
+	set := cmd.Flags().String("set", "", "new offsets, as JSON in the form that is printed")
+	reset := cmd.Flags().Bool("reset", false, "forget all offsets")
 	cmd.MarkFlagsMutuallyExclusive("set", "reset")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		switch path := connectorPath(args[0]) + "/offsets"; {

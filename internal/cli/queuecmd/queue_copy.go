@@ -41,8 +41,11 @@ func (a *app) queueCopy() *cobra.Command {
 			"and delivery counts start again, and SQS gives them new ids. The source does not change.",
 		Example: "  polylog queue copy jobs --from backup-host:15672 --from-user admin:secret",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			q.name, q.from.Tenant, q.from.Limit, q.from.TimeoutFlag, q.from.Progress =
-				names[0], q.to.Tenant, q.to.Limit, q.to.TimeoutFlag, q.to.Progress
+			q.name = names[0]
+			q.from.Tenant = q.to.Tenant
+			q.from.Limit = q.to.Limit
+			q.from.TimeoutFlag = q.to.TimeoutFlag
+			q.from.Progress = q.to.Progress
 			q.from.User, q.from.KeepAlive, q.to.KeepAlive = cmp.Or(q.from.User, a.Getenv(command.FromUserEnv, "")), true, true
 			if strings.HasPrefix(q.from.Base, "https://") {
 				q.from.TLS = q.to.TLS

@@ -300,8 +300,12 @@ func (r *read) lines(
 	for _, p := range topic.Partitions {
 		n := p.Number
 		facts := r.missed[n]
-		facts.Number, facts.Topic, facts.Committed, facts.Assigned, facts.Start, facts.End =
-			n, r.facts, lag.NoCommit, r.owner[n] != nil, start[n], end[n]
+		facts.Number = n
+		facts.Topic = r.facts
+		facts.Committed = lag.NoCommit
+		facts.Assigned = r.owner[n] != nil
+		facts.Start = start[n]
+		facts.End = end[n]
 		if committed, ok := r.committed[n]; ok {
 			facts.Committed = committed
 		}

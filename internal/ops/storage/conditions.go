@@ -23,8 +23,9 @@ func StalledRead(f *shard.FailedRead) string {
 }
 
 func (f *tierFacts) conditions() []health.Condition {
-	node, cluster, check := health.ConditionList{Object: health.NodeObject(f.node)},
-		health.ConditionList{Object: health.WholeCluster}, health.ConditionList{Object: health.Object{Kind: health.Check, Name: "tier"}}
+	node := health.ConditionList{Object: health.NodeObject(f.node)}
+	cluster := health.ConditionList{Object: health.WholeCluster}
+	check := health.ConditionList{Object: health.Object{Kind: health.Check, Name: "tier"}}
 	if f.Err != nil {
 		node.Add(health.BucketFailing, "this node has been unable to use the bucket for %s, and %s: %v",
 			f.FailingFor.Round(time.Second), f.diskForecast(), f.Err)

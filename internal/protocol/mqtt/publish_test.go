@@ -89,8 +89,8 @@ func TestPropertiesArriveInOrderWithoutTheAlias(t *testing.T) {
 	sub := n.connect("s").subscribe("t", 1)
 	want := slices.Concat(userProperty("z", "1"), number(wire.PayloadFormat, 1), userProperty("BCC", "x"), userProperty("z", "2"))
 	first, second := msg("t", "a", 1), msg("", "b", 1)
-	first.Properties, second.Properties = slices.Concat(number(wire.TopicAlias, 3), want),
-		number(wire.TopicAlias, 3).AppendNumber(wire.MessageExpiry, 600)
+	first.Properties = slices.Concat(number(wire.TopicAlias, 3), want)
+	second.Properties = number(wire.TopicAlias, 3).AppendNumber(wire.MessageExpiry, 600)
 	n.connect("p").publish(first, second)
 	if got := sub.receive("a").Properties; !bytes.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
