@@ -34,6 +34,7 @@ type dispatcher struct {
 	reads      []readBuffer    // by priority
 	readAhead  readAhead       // reads ahead for one of the buffers in d.reads
 	redelivery readBuffer      // for records that were requeued
+	earlier    []readBuffer    // former contents of d.redelivery, the oldest first
 	deadRead   readBuffer      // for dead letters
 	failures   readFailures
 	// transferring is set during a dead-letter transfer. deadRouter routes the

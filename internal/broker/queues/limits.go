@@ -39,6 +39,9 @@ const (
 	// largeReadBytes is the size above which a batch is not read ahead, and not kept after its
 	// delivery.
 	largeReadBytes = 2 << 20
+	// maxEarlierBuffers and maxEarlierBytes bound the batches that a queue keeps for further requeued records.
+	maxEarlierBuffers = 16
+	maxEarlierBytes   = 1 << 20
 	// maxReusedCap is the largest capacity of a list that a queue or consumer
 	// keeps for reuse.
 	maxReusedCap = 32

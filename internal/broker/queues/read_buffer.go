@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -90,6 +91,10 @@ func (d *dispatcher) releaseBuffers() {
 		d.q.spareReads, d.reads = d.reads, nil
 	}
 	d.redelivery.release()
+	for i := range d.earlier {
+		d.earlier[i].release()
+	}
+	d.earlier = nil
 	d.readAhead.release()
 }
 
@@ -115,15 +120,42 @@ func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	return &d.reads[w.Priority]
 }
 
-// bufferToSearch is bufferFor, but prefers the buffer of the record's priority if that still holds a requeued
-// record. Otherwise each early return would parse its batch again.
+// bufferToSearch is bufferFor, but prefers another buffer that still holds a requeued record. Otherwise each
+// return could parse its batch again.
 func (d *dispatcher) bufferToSearch(w lease.Want) *readBuffer {
-	if n := int(w.Priority); w.Exact && n < len(d.reads) {
-		if f, _ := d.reads[n].seek(w.From); f != nil && f.record.Offset == w.From {
-			return &d.reads[n]
+	if n := int(w.Priority); w.Exact && n < len(d.reads) && d.reads[n].has(w.From) {
+		return &d.reads[n]
+	}
+	for i := 0; w.Exact && i < len(d.earlier); i++ {
+		if d.earlier[i].has(w.From) {
+			return &d.earlier[i]
 		}
 	}
 	return d.bufferFor(w)
+}
+
+// has reports whether the buffer holds the record at o.
+func (r *readBuffer) has(o record.Offset) bool {
+	f, _ := r.seek(o)
+	return f != nil && f.record.Offset == o
+}
+
+// keepRedelivery moves the contents of d.redelivery to d.earlier, which then releases its oldest buffers
+// until it is within its limits. No unflushed delivery may refer to them.
+func (d *dispatcher) keepRedelivery() {
+	if len(d.redelivery.records) == 0 || d.redelivery.arena != nil { // the size of decompressed records is unknown
+		return
+	}
+	d.earlier, d.redelivery = append(d.earlier, d.redelivery), readBuffer{}
+	size := 0
+	for i := range d.earlier {
+		size += d.earlier[i].res.Size
+	}
+	for len(d.earlier) > maxEarlierBuffers || size > maxEarlierBytes {
+		size -= d.earlier[0].res.Size
+		d.earlier[0].release()
+		d.earlier = slices.Delete(d.earlier, 0, 1)
+	}
 }
 
 // find returns the record that w asks for. f is nil if the dispatcher should try the next Want;
@@ -183,6 +215,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	l := readRequest{from: w.From, limit: w.Limit, size: size, onePriority: d.Priorities() > 1, priority: w.Priority, inMemory: true}
 	if w.Exact { // the batch that holds the record may end beyond it
 		l.limit, l.size, l.wholeBatch = d.part.LastReplica().HighWatermark(), 1, true
+		d.keepRedelivery()
 	}
 	r.release()
 	r.size = size
