@@ -14,7 +14,7 @@ import (
 )
 
 // TestRequeueOrder runs on one node. TestAnyNode runs requeueOrder at a follower.
-func TestRequeueOrder(t *testing.T) {
+func TestRequeueOrder(t *testing.T) { //nolint:tparallel // TestAnyNode runs the same cases in order
 	t.Parallel()
 	s := harness.Start(t, harness.WithSTOMP)
 	requeueOrder(t, s, s)
@@ -42,7 +42,7 @@ func requeueOrder(t *testing.T, first, second *harness.Server) {
 		w := workOn(t, first, fiveMessages(t, first, amqp.Table{}), 3)
 		check(t, w.expect("1 2 3").Nack(true, true))
 		w.expect("1+ 2+ 3+")
-		check(t, w.ch.Recover(true))
+		check(t, w.ch.Recover(true)) //nolint:staticcheck // clients still send it
 		w.finish("1+ 2+ 3+ 4 5")
 	})
 	for name, end := range map[string]func(*orderWorker) error{

@@ -196,7 +196,7 @@ func (a *app) showImport(file string, r *apitypes.ImportReport) error {
 }
 
 func (a *app) readDefinitions(ctx context.Context, file string) (json.RawMessage, error) {
-	var in io.Reader = command.Interruptible(ctx, a.In)
+	in := command.Interruptible(ctx, a.In)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {

@@ -144,9 +144,8 @@ func (c *round) run(ctx context.Context) *health.Judgement {
 			continue
 		}
 		summary, err := collectors[check.Name](ctx, c)
-		var missing notFound
 		j.Summaries[check.Name] = summary
-		if errors.As(err, &missing) {
+		if _, missing := errors.AsType[notFound](err); missing {
 			c.add(health.NotFound, checkObject(check.Name), "%v", err)
 		} else if err != nil {
 			c.add(health.Unknown, checkObject(check.Name), "%v", err)

@@ -271,14 +271,16 @@ func appendJSON(dst []byte, t *types.Type, v types.Value) []byte {
 		}
 		elem := t.Elem
 		v, rest = types.ReadValue(rest)
-		if t.Kind == types.Map {
+		switch t.Kind {
+		case types.Map:
 			if t.Key.Kind != types.String || v.Null {
 				v.Bytes = appendText(nil, t.Key, v)
 			}
 			dst = append(appendQuoted(dst, v.Bytes), ':')
 			v, rest = types.ReadValue(rest)
-		} else if t.Kind == types.Struct {
+		case types.Struct:
 			dst, elem = append(appendQuoted(dst, []byte(t.Fields[i].Name)), ':'), t.Fields[i].Type
+		default: // an array's elements have no names
 		}
 		dst = appendJSON(dst, elem, v)
 	}

@@ -82,7 +82,7 @@ func (q *delayQueue) pop() {
 			}
 			q.popped[name] = true
 			delete(q.waiting, name)
-		case last && (err == nil || len(q.waiting) == 0):
+		case last:
 			q.running--
 			return
 		}
