@@ -229,7 +229,9 @@ func (ch *Channel) routingKeys(p *field.Properties) [][]byte {
 	for _, name := range [...]string{"CC", "BCC"} {
 		v, _ := p.Headers.Get(name)
 		for e := range v.Elements() {
-			ch.keys = append(ch.keys, e.Raw)
+			if key, ok := e.Str(); ok { // checkCopies refuses the message for any other element
+				ch.keys = append(ch.keys, key)
+			}
 		}
 	}
 	return ch.keys

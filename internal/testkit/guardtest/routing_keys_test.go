@@ -60,4 +60,8 @@ func TestTopicPermissionsCoverEveryRoutingKey(t *testing.T) {
 			t.Errorf("%s: the message has reached another device's queue", way.name)
 		}
 	}
+	const malformed = `{"routing_key":"` + own + `","payload":"m","payload_encoding":"string","properties":{"headers":{"CC":[1]}}}`
+	if answer := n.as(user, "POST /api/exchanges/%2F/amq.topic/publish", malformed); !strings.Contains(answer, "unacceptable_type") {
+		t.Errorf("a CC entry that is no key must be refused as malformed: %q", answer)
+	}
 }
