@@ -51,7 +51,15 @@ func TestRecoverDoesNotOvertakeANack(t *testing.T) {
 		t.Fatal(err)
 	}
 	deliveredBody(p, "1")
-	deliveredBody(p, "2")
+	// If that redelivery has preceded the recover, the recover has requeued the message once more.
+	expect[wire.BasicDeliver](p, 1)
+	switch _, body := p.content(1); body {
+	case "1":
+		deliveredBody(p, "2")
+	case "2":
+	default:
+		t.Errorf("message %s is delivered", body)
+	}
 }
 
 // A publish that waits for a resource alarm holds up the end of its burst, but not the channel's consumers.

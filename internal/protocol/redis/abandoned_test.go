@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,16 +53,17 @@ func TestAnAbandonedExecIsLeftToAFinisher(t *testing.T) {
 			other.do("XGROUP", "CREATE", "stream", "group", "0")
 
 			var s *session
-			var now time.Duration
+			var now atomic.Int64
 			server := New(Options{
 				Broker: b,
 				Access: b,
 				Logger: slog.New(slog.DiscardHandler),
 				Clock: scriptedClock{clock.System(), func() time.Duration {
-					if s != nil && c.heldUp && s.multi.running && s.answering.name == "xack" {
-						now = shard.AbandonDelay
+					// Once the time has passed, the finisher's goroutine calls this too, and must not read s.
+					if now.Load() == 0 && s != nil && c.heldUp && s.multi.running && s.answering.name == "xack" {
+						now.Store(int64(shard.AbandonDelay))
 					}
-					return now
+					return time.Duration(now.Load())
 				}},
 			})
 			server.inCluster = func() bool { return c.cluster }
