@@ -314,7 +314,9 @@ func TestAPartOfAnotherMoment(t *testing.T) {
 	}
 	isManifest := func(name string) bool { return strings.Contains(strings.ToUpper(name), "MANIFEST") }
 	for _, name := range list(now) {
-		if isManifest(name) {
+		// Pebble deletes an old log in the background. While it remains, no checkpoint is missing.
+		_, err := then.Stat("db/" + name)
+		if oldLog := strings.HasSuffix(name, ".log") && err == nil; oldLog || isManifest(name) {
 			if err := now.Remove("db/" + name); err != nil {
 				t.Fatal(err)
 			}
