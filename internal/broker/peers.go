@@ -87,5 +87,8 @@ func (b *Broker) HandOver(id record.ShardID, to record.NodeID, done func(error))
 	b.node.HandOver(id, to, done)
 }
 
+// SetForwarding is shard.Node.SetForwarding.
+func (b *Broker) SetForwarding(forwards bool) { b.node.SetForwarding(forwards) }
+
 // SetFullNodes names the nodes that lack disk space; see shard.Node.SetFullNodes.
 func (b *Broker) SetFullNodes(nodes []record.NodeID) { b.node.SetFullNodes(nodes) }

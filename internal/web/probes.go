@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -42,14 +43,7 @@ func ready(n ops.Node, clients audience) string {
 	if state := n.State(); state != ops.Serving {
 		return "the server is " + state.String()
 	}
-	if n.Broker().Metadata.CutOff() {
-		return "the node has no contact with a majority of its cluster"
-	}
-	if why := alarm(n.Broker(), clients); why != "" {
-		return why
-	}
-	status := n.Members().Status()
-	return status.Lag(n.Broker().NodeID())
+	return cmp.Or(n.Members().NotServing(), alarm(n.Broker(), clients), n.Members().NotReady())
 }
 
 // alarm describes the alarm that should keep the clients away, or returns "".
@@ -62,10 +56,11 @@ func alarm(b *broker.Broker, clients audience) string {
 		} else if err != nil {
 			return err.Error()
 		}
-	case anyClients:
-		// A memory limit of one byte stands for 0%, which an operator sets to block publishers. The
-		// node then stays ready, so that consumers can still connect.
-		if m := b.Health().Memory; m.Low && m.Limit > 1 {
+		fallthrough
+	case anyClients: // a node at a limit of 0 % stays ready, so that consumers can still connect
+		if h := b.Health(); h.ForwardsForMemory {
+			return "the server is low on memory, and passes messages on to the other nodes: see memory.refuse-above"
+		} else if h.Memory.Exhausted() {
 			return "the server is low on memory and refuses messages: see memory.refuse-above"
 		}
 	}

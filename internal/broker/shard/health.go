@@ -3,6 +3,7 @@ package shard
 import (
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -15,6 +16,10 @@ type Memory struct {
 	Low bool
 }
 
+// Exhausted reports whether memory is really low. A limit of one byte stands for 0 %, which an operator sets to
+// block publishers.
+func (m Memory) Exhausted() bool { return m.Low && m.Limit > 1 }
+
 // Health is the state of a node's store and memory.
 type Health struct {
 	store.Health
@@ -22,6 +27,8 @@ type Health struct {
 	// Forwards means that the node accepts records although its disk is full, because other nodes lead
 	// all shards and store the records without it.
 	Forwards bool
+	// ForwardsForMemory is the same for a node that is low on memory.
+	ForwardsForMemory bool
 	// FollowersFull means that a shard which this node leads refuses records, because too few of its
 	// voters have disk space.
 	FollowersFull bool
@@ -29,13 +36,15 @@ type Health struct {
 
 func (h *Health) ownDiskRefuses() bool { return h.State == store.DiskFull && !h.Forwards }
 
+func (h *Health) memoryRefuses() bool { return h.Memory.Low && !h.ForwardsForMemory }
+
 // diskRefuses reports whether the node refuses the records of any shard for lack of disk space.
 func (h *Health) diskRefuses() bool { return h.ownDiskRefuses() || h.FollowersFull }
 
 // Low lists the resources that block appends, by RabbitMQ's names: "memory", "disk". A
 // store failure is not listed.
 func (h *Health) Low() (resources []string) {
-	if h.Memory.Low {
+	if h.memoryRefuses() {
 		resources = append(resources, "memory")
 	}
 	if h.diskRefuses() {
@@ -52,7 +61,7 @@ func (h *Health) refusal(diskFull bool) error {
 		return fmt.Errorf("%w: %w", ErrStorage, h.Err)
 	case diskFull:
 		return ErrDiskFull
-	case h.Memory.Low:
+	case h.memoryRefuses():
 		return ErrMemoryLow
 	}
 	return nil
@@ -65,5 +74,20 @@ func (n *Node) Health() Health {
 		h.Memory = n.Memory()
 	}
 	n.addFullDisks(&h)
+	h.ForwardsForMemory = h.Memory.Exhausted() && n.forwarding.Load() && !n.leadsAny()
 	return h
+}
+
+// SetForwarding says whether other nodes have the memory that this one lacks. Once they lead its shards, this node then
+// accepts records again. Its replicas receive them anyway, and the memory budget bounds the requests in flight.
+func (n *Node) SetForwarding(forwards bool) { n.forwarding.Store(forwards) }
+
+// leadsAny reports whether this node leads a data shard.
+func (n *Node) leadsAny() bool {
+	for _, s := range atomicptr.Load(&n.shards).byID {
+		if s.Leads() {
+			return true
+		}
+	}
+	return false
 }

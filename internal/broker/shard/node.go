@@ -81,6 +81,7 @@ type Node struct {
 	elections   atomic.Int64 // elections won by this node
 	announcing  atomic.Bool  // set while the timer of startAnnouncing runs
 	fullNodes   atomicptr.Pointer[[]record.NodeID]
+	forwarding  atomic.Bool
 	randMu      sync.Mutex
 	level       featureLevel
 	queries     queries

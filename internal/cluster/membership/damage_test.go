@@ -3,13 +3,14 @@ package membership
 import (
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // A node hands over only the groups that it cannot read, and to a node that can read them.
 func TestDamageDecidesWhoLeads(t *testing.T) {
 	spoiled := func(groups ...record.ShardID) *report {
-		return &report{condition: condition{Damaged: true, Unreadable: true}, UnreadableGroups: groups}
+		return &report{Verdict: fitness.Damaged | fitness.Unreadable, UnreadableGroups: groups}
 	}
 	own, two, three := spoiled(1, 2, 3), spoiled(1, 3), spoiled(2, 3)
 	for id, want := range map[record.ShardID]record.NodeID{1: 3, 2: 2, 3: 0, 4: 0} {

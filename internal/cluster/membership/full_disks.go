@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -25,10 +26,10 @@ func (m *Manager) watchDisks(s *member.Snapshot) {
 	var full, unfit []record.NodeID
 	for _, n := range s.DataNodes() {
 		r := m.reports.get(n.ID)
-		if r != nil && (r.Full || r.Starved) {
+		if r != nil && r.Verdict.Has(fitness.FullDisk|fitness.Starved) {
 			full = append(full, n.ID)
 		}
-		if r == nil || r.rank() == 0 || r.Slow {
+		if r == nil || !r.Verdict.LeadsWell() {
 			unfit = append(unfit, n.ID)
 		}
 	}
@@ -46,7 +47,7 @@ func (m *Manager) watchDisks(s *member.Snapshot) {
 func majorityFull(voters []record.NodeID, reportOf func(record.NodeID) *report) bool {
 	full, withRoom := 0, 0
 	for _, v := range voters {
-		if r := reportOf(v); r != nil && r.Full {
+		if r := reportOf(v); r != nil && r.Verdict.Has(fitness.FullDisk) {
 			full++
 		} else if r != nil {
 			withRoom++
@@ -91,5 +92,5 @@ func (s *Status) fullDiskAdvice(n *NodeStatus) string {
 
 // StarvedShards counts the shards whose replica on this node is behind for lack of disk space.
 func (s *Status) StarvedShards() int {
-	return len(slices.DeleteFunc(slices.Clone(s.Shards), func(shard ShardStatus) bool { return shard.starved == 0 }))
+	return len(slices.DeleteFunc(slices.Clone(s.Shards), func(shard ShardStatus) bool { return !shard.starved }))
 }

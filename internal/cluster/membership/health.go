@@ -148,13 +148,13 @@ func (s *Status) retired(old *member.Node) string {
 }
 
 // Lag returns a message with the number of shards in which a node is not in sync, or "" if
-// there are none. It leaves out this node's starved replicas, whose clients are served by the leaders.
+// there are none. It leaves out this node's replicas whose clients are served by the leaders.
 func (s *Status) Lag(id record.NodeID) string { return s.lag(id, false) }
 
-func (s *Status) lag(id record.NodeID, withStarved bool) string {
+func (s *Status) lag(id record.NodeID, withBypassed bool) string {
 	lagging := 0
 	for i := range s.Shards {
-		if shard := &s.Shards[i]; !shard.creating && slices.Contains(shard.Lagging, id) && (withStarved || shard.starved != id) {
+		if shard := &s.Shards[i]; !shard.creating && slices.Contains(shard.Lagging, id) && (withBypassed || shard.bypassed != id) {
 			lagging++
 		}
 	}
@@ -168,7 +168,8 @@ func (s *Status) lag(id record.NodeID, withStarved bool) string {
 func (s *Status) working(shard *ShardStatus) []record.NodeID {
 	return slices.DeleteFunc(slices.Clone(shard.Voters), func(v record.NodeID) bool {
 		n := s.node(v)
-		return n == nil || !n.State.counts() || slices.Contains(shard.Lagging, v) || slices.Contains(shard.Unreadable, v)
+		return n == nil || !n.State.counts() || !n.Verdict.Serves() ||
+			slices.Contains(shard.Lagging, v) || slices.Contains(shard.Unreadable, v)
 	})
 }
 

@@ -3,29 +3,38 @@ package membership
 import (
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 func TestSuccessor(t *testing.T) {
-	steady := condition{Steady: true}
+	const (
+		fit, unsettled, draining = fitness.Verdict(0), fitness.Unsettled, fitness.Draining
+		full, partial, loopback  = fitness.FullDisk, fitness.PartialCut | unsettled, fitness.Loopback | unsettled
+		alarm                    = fitness.MemoryAlarm | fitness.RecentAlarm
+	)
 	for _, c := range []struct {
 		name                    string
-		own, two, three         condition
+		own, two, three         fitness.Verdict
 		behind, preferred, want record.NodeID
 	}{
-		{"the preferred node stays", steady, steady, steady, 0, 1, 0},
-		{"the preferred node gets it back", steady, steady, steady, 0, 3, 3},
-		{"not just after a restart", steady, steady, condition{}, 0, 3, 0},
-		{"not while it lags", steady, steady, steady, 3, 3, 0},
-		{"not while it drains", steady, steady, condition{Steady: true, Draining: true}, 0, 3, 0},
-		{"a drain takes a node that has caught up", condition{Draining: true}, steady, condition{}, 2, 2, 3},
-		{"or any that can lead", condition{Draining: true}, condition{Starting: true}, condition{Full: true}, 2, 1, 2},
-		{"all disks are full", condition{Full: true}, condition{Full: true}, condition{Full: true, Steady: true}, 0, 3, 0},
-		{"to the node that all reach", condition{Partial: true}, condition{Partial: true}, condition{}, 0, 2, 3},
-		{"away from loopback", condition{Loopback: true}, condition{}, condition{Loopback: true}, 0, 1, 2},
+		{"the preferred node stays", fit, fit, fit, 0, 1, 0},
+		{"the preferred node gets it back", fit, fit, fit, 0, 3, 3},
+		{"not just after a restart", fit, fit, unsettled, 0, 3, 0},
+		{"not while it lags", fit, fit, fit, 3, 3, 0},
+		{"not while it drains", fit, fit, draining, 0, 3, 0},
+		{"not while it keeps crashing", fit, fit, fitness.CrashLoop, 0, 3, 0},
+		{"a drain takes a node that has caught up", draining, fit, unsettled, 2, 2, 3},
+		{"or any that can lead", draining, fitness.Starting, full, 2, 1, 2},
+		{"all disks are full", full, full, full, 0, 3, 0},
+		{"to the node that all reach", partial, partial, unsettled, 0, 2, 3},
+		{"away from loopback", loopback, unsettled, loopback, 0, 1, 2},
+		{"to the node that has memory", alarm, alarm, fit, 0, 1, 3},
+		{"an alarm does not go back where it came from", alarm | unsettled, fitness.RecentAlarm | unsettled, alarm | unsettled, 0, 2, 0},
+		{"away from a flapping link", fitness.Flapping, partial, partial, 0, 3, 3},
 	} {
-		others := []candidate{{2, &report{condition: c.two}, c.behind != 2}, {3, &report{condition: c.three}, c.behind != 3}}
-		if got := successor(&report{condition: c.own}, others, c.preferred); got != c.want {
+		others := []candidate{{2, c.two, c.behind != 2}, {3, c.three, c.behind != 3}}
+		if got := successor(c.own, others, c.preferred); got != c.want {
 			t.Errorf("%s: node %d, want %d", c.name, got, c.want)
 		}
 	}

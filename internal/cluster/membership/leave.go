@@ -91,7 +91,7 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	}
 	mayLead := func(v record.NodeID) bool {
 		r := m.reports.get(v)
-		return v != id && r != nil && r.rank() > 0
+		return v != id && r != nil && r.Verdict.Rank() > 0
 	}
 	for _, shard := range m.status(m.members()).Shards {
 		if shard.Leader == id && !slices.ContainsFunc(shard.Voters, mayLead) {

@@ -34,25 +34,10 @@ const (
 	// unheardAfter is how long a node's connection may be silent; it corresponds to two missed
 	// heartbeats.
 	unheardAfter = 1100 * time.Millisecond
-	// A node gives up leadership when its disk has stalled for slowDisk, or when for
-	// partialAfter it has not heard from a peer that other nodes still reach. partialAfter
-	// gives the other nodes time to notice that the peer is dead, if it is. It must also be
-	// short: after a network partition between two nodes, leadership must move well before
-	// their requests time out at 4 s. A node may lead again after steadyAfter without trouble.
+	// recurringFor is how long after its last report a node that is gone still counts as flapping or crashing.
+	recurringFor = time.Minute
 	// handOverRest is the pause after a failed leadership transfer.
-	slowDisk     = time.Second
-	partialAfter = 900 * time.Millisecond
-	steadyAfter  = 10 * time.Second
 	handOverRest = 5 * time.Second
-	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than slowWrite,
-	// and slowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
-	// Its node leads again after a wait, which each relapse doubles from minSlowWait up to maxSlowWait.
-	writeWindow       = 30 * time.Second
-	leastWriteSamples = 10
-	slowWrite         = 100 * time.Millisecond
-	slowFactor        = 5
-	minSlowWait       = time.Minute
-	maxSlowWait       = 30 * time.Minute
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.
 	lagTime = 3 * time.Second
 	// readerLease is how long Java and librdkafka fetch from a follower before they ask the leader again.

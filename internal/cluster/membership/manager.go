@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -59,6 +60,8 @@ type Broker interface {
 	Health() shard.Health
 	// SetFullNodes names the nodes that are full, or have replicas that are behind because they were.
 	SetFullNodes(nodes []record.NodeID)
+	// SetForwarding says whether the node passes writes on to the other nodes although it lacks memory.
+	SetForwarding(forwards bool)
 	// BucketUnreachable reports whether this node cannot upload to the cluster's object storage.
 	BucketUnreachable() bool
 }
@@ -136,6 +139,7 @@ type Manager struct {
 	asks      asks
 	reports   reports
 	watch     watch
+	own       selfJudgement
 	clocks    clocks
 	waitsFor  atomicptr.Pointer[string] // see NoteWaiting
 	// finishing and raisingToOldest count the calls of raise under way, for this program's level and for member.OldestLevel.
@@ -189,11 +193,8 @@ type Manager struct {
 	warning, advice, split finding
 	// waitsToRaise is the latest reason why the level has not reached member.OldestLevel.
 	waitsToRaise finding
-	// missing has the peers that this node has lost contact with, and that other nodes still reach.
-	missing  gaps
-	slowness slowness
-	// began is when the process started. troubledAt is when this node was last unfit to lead.
-	began, troubledAt time.Time
+	// began is when the process started.
+	began time.Time
 }
 
 // New returns a manager. The caller must call Attach before using it.
@@ -206,7 +207,8 @@ func New(o Options) *Manager {
 		peerAddresses: map[record.NodeID]string{},
 	}
 	m.mayFound <- struct{}{}
-	m.absent, m.missing, m.began = map[record.NodeID]*absence{}, gaps{}, m.env.Now()
+	m.absent, m.began = map[record.NodeID]*absence{}, m.env.Now()
+	m.own.window, m.reports.past = fitness.NewWindow(), map[record.NodeID]*past{}
 	m.lingering = map[record.NodeID]time.Time{}
 	m.asks.waiting = map[uint64]*future[answer]{}
 	m.reports.env, m.reports.of, m.reports.inSync = m.env, map[record.NodeID]*report{}, inSync{}
@@ -268,7 +270,7 @@ func (m *Manager) Begin() (err error) {
 		return &TurnedAway{Err: replica.ErrRolledBack}
 	}
 	if m.o.Folder.Starts > 0 || len(m.o.Folder.Shards) == 0 { // a restart, not a newcomer
-		m.troubledAt = m.env.Now()
+		m.own.unsettle = true
 	}
 	m.nonce, err = m.o.Folder.start()
 	return err

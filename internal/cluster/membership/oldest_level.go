@@ -29,6 +29,9 @@ func (m *Manager) takeReport(from record.NodeID, body []byte) error {
 		return err
 	}
 	m.reports.put(from, r)
+	if !m.Fitness().Serves() {
+		m.again() // the report may end the outage
+	}
 	if r.Level < m.env.Level && r.Logged < member.OldestLevel {
 		m.meetOlder(from)
 	}

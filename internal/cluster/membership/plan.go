@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -81,8 +82,9 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 	for _, n := range s.Nodes() {
 		facts := member.NodeFacts{Unfit: true}
 		if r := m.reports.get(n.ID); r != nil {
-			facts = member.NodeFacts{Unfit: r.rank() == 0 || r.Damaged || r.Starved, Used: r.DiskUsed, Total: r.DiskTotal}
-			if r.Full {
+			unfit := r.Verdict.Rank() == 0 || r.Verdict.Has(fitness.Damaged|fitness.Starved)
+			facts = member.NodeFacts{Unfit: unfit, Used: r.DiskUsed, Total: r.DiskTotal}
+			if r.Verdict.Has(fitness.FullDisk) {
 				facts.Full = m.watch.fullFor(n.ID, m.env.Now()).Milliseconds()
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -80,7 +81,7 @@ func (r *reports) readState(shard record.ShardID, node record.NodeID) (keeps, ta
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now, own := r.env.Now(), r.of[node]
-	if own == nil || now.Sub(own.at) >= aliveFor || own.Starting || own.Starved || own.in(shard).rank() == 0 {
+	if own == nil || now.Sub(own.at) >= aliveFor || !own.in(shard).Reads() {
 		return false, false
 	}
 	lagsSince, inSync := r.inSync[shard][node]
@@ -116,12 +117,13 @@ func (m *Manager) takesReaders(shard record.ShardID, id record.NodeID) bool {
 		return false
 	}
 	own, other := m.reports.get(self), m.reports.get(id)
-	return own != nil && other != nil && (own.Loopback || !other.Loopback) && m.hears(id)
+	return own != nil && other != nil && m.hears(id) &&
+		(own.Verdict.Has(fitness.Loopback) || !other.Verdict.Has(fitness.Loopback))
 }
 
 // recallReaders hands over each shard whose consumers were sent to a follower that has since failed.
 // franz-go leaves that follower only for a new leader epoch, and librdkafka only for another leader.
-// So that they notice, this node does not count as steady, and gets no shard back, until the follower
+// So that they notice, this node counts as unsettled, and gets no shard back, until the follower
 // returns or readerLease has passed.
 func (m *Manager) recallReaders(s *member.Snapshot) {
 	self, now := m.broker.NodeID(), m.env.Now()
@@ -135,9 +137,9 @@ func (m *Manager) recallReaders(s *member.Snapshot) {
 			return now.Sub(x.ledAt) < readerLease
 		}
 		if votes { // a follower that has moved away has sent its consumers back
-			m.troubledAt = now
+			m.own.unsettle = true
 		}
-		if !x.recalled && own != nil && (!own.Steady || !votes) {
+		if !x.recalled && own != nil && (own.Verdict.Has(fitness.Unsettled) || !votes) {
 			due = append(due, key.shard)
 		}
 		return now.Sub(x.ledAt) < readerLease

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -20,6 +21,7 @@ func (s *steppedTime) Now() time.Time { return s.now }
 func readStateMistakes() (wrong []string) {
 	c := &steppedTime{now: time.Now()}
 	r := reports{env: &Environment{Scheduler: c}, of: map[record.NodeID]*report{}, inSync: inSync{}, ledAt: map[record.ShardID]time.Time{}}
+	r.past = map[record.NodeID]*past{}
 	caughtUp, behind := &led{Holds: []record.NodeID{2}}, &led{}
 	for _, step := range []struct {
 		what         string
@@ -32,12 +34,13 @@ func readStateMistakes() (wrong []string) {
 		{"caught up", 0, caughtUp, &report{}, true, true},
 		{"just behind", time.Second, behind, &report{}, true, false},
 		{"behind for long", lagTime, behind, &report{}, false, false},
-		{"stopping", 0, caughtUp, &report{condition: condition{Draining: true}}, false, false},
-		{"starting", 0, caughtUp, &report{condition: condition{Starting: true}}, false, false},
-		{"full", 0, caughtUp, &report{condition: condition{Full: true}}, false, false},
-		{"starved", 0, caughtUp, &report{condition: condition{Starved: true}}, false, false},
-		{"damaged here", 0, caughtUp, &report{condition: condition{Unreadable: true}, UnreadableGroups: []record.ShardID{1}}, false, false},
-		{"damaged elsewhere", 0, caughtUp, &report{condition: condition{Unreadable: true}, UnreadableGroups: []record.ShardID{5}}, true, true},
+		{"stopping", 0, caughtUp, &report{Verdict: fitness.Draining}, false, false},
+		{"starting", 0, caughtUp, &report{Verdict: fitness.Starting}, false, false},
+		{"full", 0, caughtUp, &report{Verdict: fitness.FullDisk}, false, false},
+		{"flapping", 0, caughtUp, &report{Verdict: fitness.Flapping}, false, false},
+		{"starved", 0, caughtUp, &report{Verdict: fitness.Starved}, false, false},
+		{"damaged here", 0, caughtUp, &report{Verdict: fitness.Unreadable, UnreadableGroups: []record.ShardID{1}}, false, false},
+		{"damaged elsewhere", 0, caughtUp, &report{Verdict: fitness.Unreadable, UnreadableGroups: []record.ShardID{5}}, true, true},
 		{"cut off from the leader", lagTime, nil, &report{}, false, false},
 		{"silent", aliveFor, caughtUp, nil, false, false},
 	} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -18,7 +19,8 @@ type report struct {
 	Version string
 	// Leads are the groups that the node leads.
 	Leads map[record.ShardID]led
-	condition
+	// Verdict is the node's verdict on itself. Its receivers add fitness.CrashLoop.
+	Verdict fitness.Verdict
 	upgrade
 	divergence
 	// UnreadableGroups are the groups in which the node cannot read some records.
@@ -31,7 +33,7 @@ type report struct {
 	Uptime int64
 	// Stalled is how long the node's disk has been stuck on a write, in milliseconds.
 	Stalled int64
-	// WriteTime is slowness.writeTime.
+	// WriteTime is fitness.Window.WriteTime.
 	WriteTime time.Duration
 	// Loads has the load of the data shards in Leads.
 	Loads map[record.ShardID]load
@@ -45,35 +47,11 @@ type report struct {
 	at time.Time
 }
 
+func (r *report) uptime() time.Duration { return time.Duration(r.Uptime) * time.Millisecond }
+
 func (r *report) reaches(id record.NodeID) bool {
 	_, ok := slices.BinarySearch(r.Reaches, id)
 	return ok
-}
-
-// condition holds the facts that decide whether a node should lead.
-type condition struct {
-	// Draining means that the node must not lead any group; Starting, that it does not serve
-	// clients yet.
-	Draining bool
-	Starting bool
-	// Full means that the node's disk is too full to accept records.
-	Full bool
-	// Starved means that some of the node's replicas are behind for lack of disk space, and Slow that its
-	// disk is steadily slow.
-	Starved bool
-	Slow    bool
-	// Damaged means that the node has files that are not repaired yet. Unreadable means that it
-	// cannot read some records in them; report.UnreadableGroups lists the affected groups.
-	Damaged    bool
-	Unreadable bool
-	// Partial means that the node cannot reach a peer that other nodes reach.
-	Partial bool
-	// NoBucket means that the node cannot upload to the cluster's object storage.
-	NoBucket bool
-	// Loopback means that Kafka clients on other machines cannot reach the node.
-	Loopback bool
-	// Steady means that the node has neither restarted nor been unfit to lead for steadyAfter.
-	Steady bool
 }
 
 // The type led is a leader's report on one of its groups.
@@ -120,18 +98,42 @@ type reports struct {
 	ledAt map[record.ShardID]time.Time
 	// measured outlasts the reports that it comes from.
 	measured map[record.ShardID]measured
+	// past outlasts a node's connection and its process.
+	past map[record.NodeID]*past
+}
+
+// past is what the reports of one node have shown so far.
+type past struct {
+	restarts fitness.Restarts
+	latest   *report
 }
 
 func (r *reports) put(from record.NodeID, got *report) {
 	got.at = r.env.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.of[from] = got
+	p := r.past[from]
+	if p == nil {
+		p = &past{}
+		r.past[from] = p
+	}
+	got.Verdict |= p.restarts.Judge(got.Verdict, got.uptime(), got.at)
+	r.of[from], p.latest = got, got
 	r.inSync.note(from, got)
 	r.noteMeasured(got)
 	for id := range got.Leads {
 		r.ledAt[id] = got.at
 	}
+}
+
+// recurring returns the reasons that make a node come and go, also while it is gone.
+func (r *reports) recurring(id record.NodeID) fitness.Verdict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.past[id]; p != nil && r.env.since(p.latest.at) < recurringFor {
+		return p.latest.Verdict & (fitness.Flapping | fitness.CrashLoop)
+	}
+	return 0
 }
 
 // ledLately reports whether a group had a leader within handOverTime.
@@ -194,14 +196,14 @@ func (r *reports) leaders() map[record.ShardID]leader {
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
 	reaches := slices.DeleteFunc(slices.Clone(m.peerIDs), func(id record.NodeID) bool { return !m.hears(id) })
-	now, leads, last := m.condition(members, reaches), m.leads(members), m.reports.get(m.broker.NodeID())
-	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
+	verdict, leads, last := m.judge(members, reaches), m.leads(members), m.reports.get(m.broker.NodeID())
+	if !m.greet.Swap(false) && last != nil && last.Verdict == verdict && last.upgrade == m.upgrade(members) &&
 		maps.EqualFunc(last.Leads, leads, sameMembers) && slices.Equal(last.Reaches, reaches) && m.env.since(last.at) < reportEvery {
 		return
 	}
-	r := &report{Version: m.o.Version, Leads: leads, condition: now, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
+	r := &report{Version: m.o.Version, Leads: leads, Verdict: verdict, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
 	r.Level, r.Uptime = m.env.Level, m.env.since(m.began).Milliseconds()
-	r.WriteTime = m.slowness.writeTime()
+	r.WriteTime = m.own.window.WriteTime()
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
 	r.divergence, r.Manual = m.ownDivergence(), m.o.Manual
 	m.addSizes(r, members)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -14,25 +15,57 @@ import (
 
 // This file has the form of a report between nodes (docs/format/member.md).
 
+// These reasons of a verdict have a byte each, in this order. The byte of fitness.Unsettled is inverted.
+var (
+	earlyFlags = []fitness.Verdict{
+		fitness.Draining, fitness.Starting, fitness.FullDisk, fitness.Damaged, fitness.Unreadable, fitness.PartialCut,
+		fitness.NoBucket, fitness.Loopback, fitness.Unsettled,
+	}
+	lateFlags = []fitness.Verdict{fitness.Starved, fitness.SlowDisk}
+)
+
+// flaggedReasons are the reasons that a report can carry without member.FitnessReports: those flags, and
+// fitness.StalledDisk, which follows from report.Stalled.
+const flaggedReasons = fitness.MemoryAlarm - 1
+
 // encode returns the message that carries the report.
-func (r *report) encode() []byte { return codec.AppendFields([]byte{sayReport}, r.fields) }
+func (r *report) encode() []byte {
+	message := codec.AppendFields([]byte{sayReport}, r.fields)
+	if further := r.Verdict &^ flaggedReasons; further != 0 {
+		message = codec.AppendUvarint(message, further)
+	}
+	return message
+}
 
 func decodeReport(body []byte) (*report, error) {
 	r, in := &report{}, codec.NewReader(body)
 	in.Fields(r.fields)
+	if in.Len() > 0 {
+		r.Verdict |= fitness.Verdict(in.Uvarint(math.MaxUint32)) &^ flaggedReasons
+	}
 	if err := in.Close(); err != nil {
 		return nil, fmt.Errorf("reading a report: %w", err)
 	}
+	r.Verdict |= fitness.StalledDisk.If(r.Stalled >= fitness.StallLimit.Milliseconds())
 	return r, nil
+}
+
+// flagFields is a byte for each of the given reasons.
+func (r *report) flagFields(f *codec.Fields, reasons []fitness.Verdict) {
+	for _, reason := range reasons {
+		inverted := reason == fitness.Unsettled
+		set := r.Verdict.Has(reason) != inverted
+		f.Bool(&set)
+		if f.Reading() {
+			r.Verdict |= reason.If(set != inverted)
+		}
+	}
 }
 
 func (r *report) fields(f *codec.Fields) {
 	f.String(&r.Version)
-	for _, flag := range [...]*bool{
-		&r.Draining, &r.Starting, &r.Full, &r.Damaged, &r.Unreadable, &r.Partial, &r.NoBucket, &r.Loopback, &r.Steady, &r.Manual,
-	} {
-		f.Bool(flag)
-	}
+	r.flagFields(f, earlyFlags)
+	f.Bool(&r.Manual)
 	for _, level := range [...]*uint32{&r.Level, &r.Format, &r.Logged, &r.Finishing} {
 		codec.Uint(f, level)
 	}
@@ -59,8 +92,7 @@ func (r *report) fields(f *codec.Fields) {
 		nodeFields(f, &l.Learners)
 		nodeFields(f, &l.Holds)
 	})
-	f.Bool(&r.Starved)
-	f.Bool(&r.Slow)
+	r.flagFields(f, lateFlags)
 	codec.Int(f, &r.WriteTime)
 	shardFields(f, &r.Loads, func(f *codec.Fields, l *load) { l.fields(f) })
 }

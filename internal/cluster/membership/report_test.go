@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -12,8 +13,8 @@ import (
 
 func fullReport() *report {
 	return &report{
-		Version: "v", Level: 2, Uptime: 3, Stalled: 4, DiskUsed: 5, DiskTotal: 6, Manual: true, Reaches: nodeIDs{1, 3},
-		condition:  condition{true, true, true, true, true, true, true, true, true, true, true},
+		Version: "v", Level: 2, Uptime: 3, Stalled: 4000, DiskUsed: 5, DiskTotal: 6, Manual: true, Reaches: nodeIDs{1, 3},
+		Verdict:    fitness.CrashLoop - 1,
 		upgrade:    upgrade{7, 8, 9},
 		divergence: divergence{nodeIDs{4}, nodeIDs{5}, []transport.Outsider{{Node: 6, Address: "a:1"}}},
 		WriteTime:  16, Loads: map[record.ShardID]load{2: {17, 18, 19, 20, []partitionSum{{21, 22}}}},
@@ -27,6 +28,22 @@ func TestReportsArriveWhole(t *testing.T) {
 	want := fullReport()
 	if got, err := decodeReport(want.encode()[1:]); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// The previous release refuses a report with any further byte.
+func TestOnlyNewReasonsLengthenAReport(t *testing.T) {
+	fit := len((&report{}).encode())
+	for reason := fitness.Draining; reason < fitness.CrashLoop; reason <<= 1 {
+		r := &report{Verdict: reason}
+		if reason == fitness.StalledDisk {
+			r.Stalled = fitness.StallLimit.Milliseconds()
+		} else if longer := len(r.encode()) > fit; longer == reason.Has(flaggedReasons) {
+			t.Errorf("reason %#x: the report is longer: %v", uint32(reason), longer)
+		}
+		if got, err := decodeReport(r.encode()[1:]); err != nil || got.Verdict != reason {
+			t.Errorf("reason %#x is read back as %+v, %v", uint32(reason), got, err)
+		}
 	}
 }
 

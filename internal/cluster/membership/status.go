@@ -5,10 +5,12 @@ import (
 	"sort"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -40,10 +42,10 @@ type NodeStatus struct {
 	State   State
 	Version string
 	Stalled int64 // ms
-	// WriteTime is the typical time of a write to its disk, 0 if unknown. Slow means that the disk is
-	// steadily slower than the other nodes'; the node still counts toward majorities.
+	// Verdict is the verdict on its fitness. Of a node that cannot be reached, it has only recurring reasons.
+	Verdict fitness.Verdict
+	// WriteTime is the typical time of a write to its disk, 0 if unknown.
 	WriteTime time.Duration
-	Slow      bool
 	// Leads is the number of groups that the node leads. Keeps is the number of groups of which
 	// it has a replica.
 	Leads, Keeps int
@@ -74,6 +76,7 @@ const (
 	Starting    State = "starting"
 	DiskFull    State = "disk full"
 	SlowDisk    State = "slow disk"
+	Unsteady    State = "unsteady"
 	Unreachable State = "unreachable"
 	Diverged    State = "diverged"
 )
@@ -81,7 +84,7 @@ const (
 // troubles maps each state in which a node does not count toward a majority to its description.
 var troubles = map[State]string{
 	Starting: "is starting", DiskFull: "has a full disk", SlowDisk: "has a slow disk", Unreachable: "cannot be reached",
-	Diverged: "has stopped because its data differs from the majority's",
+	Unsteady: "has an unsteady link to the other nodes", Diverged: "has stopped because its data differs from the majority's",
 }
 
 // counts reports whether a node in this state can acknowledge entries.
@@ -92,15 +95,17 @@ func (r *report) state() State {
 	switch {
 	case r == nil:
 		return Unreachable
-	case r.Full:
+	case r.Verdict.Has(fitness.FullDisk):
 		return DiskFull
-	case r.Stalled >= slowDisk.Milliseconds():
+	case r.Verdict.Has(fitness.StalledDisk):
 		return SlowDisk
-	case r.Starting:
+	case r.Verdict.Has(fitness.Starting):
 		return Starting
-	case r.Damaged:
+	case r.Verdict.Has(fitness.Flapping|fitness.NoMajority) && len(r.Reaches) > 0: // a node that hears nobody may be the last one
+		return Unsteady
+	case r.Verdict.Has(fitness.Damaged):
 		return Damaged
-	case r.Draining:
+	case r.Verdict.Has(fitness.Draining):
 		return Drained
 	}
 	return Alive
@@ -135,8 +140,10 @@ type ShardStatus struct {
 	ledLately, createdLately bool
 	// keeper is the node that has yet to carry out the shard's recovery, or 0.
 	keeper record.NodeID
-	// starved is this node's id if its replica is starved of disk space, and otherwise 0.
-	starved record.NodeID
+	// starved means that this node's replica is starved of disk space. bypassed is this node's id if its clients
+	// use the leader's replica, and otherwise 0.
+	starved  bool
+	bypassed record.NodeID
 }
 
 func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardStatus {
@@ -182,12 +189,16 @@ func (m *Manager) status(members *member.Snapshot) Status {
 }
 
 // shardStatus describes a shard. Only a voter's replica notices that its leader is gone, so other
-// nodes go by the leader's report. Without one the shard has its placement and no leader.
+// nodes go by the leader's report, as does a replica that is too new to know its group's members. Without a report
+// the shard has its placement and no leader.
 func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l leader, spread bool) (shard ShardStatus) {
 	p, self := members.Placement(id), m.broker.NodeID()
-	switch g := m.host.Group(id); {
-	case g != nil && (!spread && !members.IsGateway(self) || slices.Contains(p.Voters, self) && !m.broker.Remote(id)):
-		now := g.Status()
+	var now replica.Status
+	if g := m.host.Group(id); g != nil {
+		now = g.Status()
+	}
+	switch {
+	case now.Member && (!spread && !members.IsGateway(self) || slices.Contains(p.Voters, self) && !m.broker.Remote(id)):
 		shard = newShardStatus(id, now.Leader, &replicas{now.Term, now.Voters, now.Learners, now.Joint})
 	case l.Term > 0:
 		shard = newShardStatus(id, l.node, &l.replicas)
@@ -197,8 +208,9 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 	if !members.Founded() {
 		return shard
 	}
-	if m.starved(id) {
-		shard.starved = self
+	shard.starved = m.starved(id)
+	if shard.starved || m.broker.Remote(id) {
+		shard.bypassed = self
 	}
 	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
 	shard.ledLately = spread && (shard.Leader != 0 || m.reports.ledLately(id))
@@ -235,14 +247,18 @@ func (m *Manager) describeNode(s *Status, n *NodeStatus) {
 	n.State = r.state()
 	n.Silent, _ = m.watch.of(n.ID, m.env.Now())
 	if r == nil {
+		n.Verdict = m.reports.recurring(n.ID)
 		return
 	}
 	n.Version, n.Stalled, n.DiskUsed, n.DiskTotal = r.Version, r.Stalled, r.DiskUsed, r.DiskTotal
-	n.WriteTime, n.Slow = r.WriteTime, r.Slow
+	n.WriteTime, n.Verdict = r.WriteTime, r.Verdict
+	if n.ID == m.broker.NodeID() {
+		n.Verdict = m.Fitness() // also the reasons that the feature level keeps out of the report
+	}
 	if len(r.UnreadableGroups) > 0 {
 		s.addUnreadable(n.ID, r.UnreadableGroups)
 	}
-	if !r.Partial {
+	if !r.Verdict.Has(fitness.PartialCut) {
 		return
 	}
 	for i := range s.Nodes {

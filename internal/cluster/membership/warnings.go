@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -40,6 +41,17 @@ func (s *Status) Warning() string {
 		}
 	}
 	return s.slowDiskWarning()
+}
+
+// slowDiskWarning names the first node with a steadily slow disk, and is "" if there is none.
+func (s *Status) slowDiskWarning() string {
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Verdict.Has(fitness.SlowDisk) {
+			return fmt.Sprintf("the disk of node %d is slow: its writes have lately taken over %v, and %d times as long as the other nodes', "+
+				"so it leads only shards that no other node can; check the disk", n.ID, fitness.SlowWrite, fitness.SlowFactor)
+		}
+	}
+	return ""
 }
 
 // kafkaAddresses selects the addresses that are advertised to Kafka's clients, with and without TLS.

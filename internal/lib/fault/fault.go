@@ -343,7 +343,7 @@ const (
 	FullStaysLocal
 	// RepairFillsTarget moves a full node's replica to a node that has no room for it (state/member).
 	RepairFillsTarget
-	// SlowLeaderFlaps does not lengthen the wait of a disk that is slow again (cluster/membership).
+	// SlowLeaderFlaps does not lengthen the wait of a disk that is slow again (cluster/fitness).
 	SlowLeaderFlaps
 	// UnknownLoadIsZero lets a new leader take the load before its election for zero (cluster/membership).
 	UnknownLoadIsZero
@@ -375,6 +375,14 @@ const (
 	DurableInFlight
 	// TakeoverDropsWill forgets the will of an MQTT connection whose node does not answer.
 	TakeoverDropsWill
+	// ContactResetsWindow forgets all outages at any contact with the majority (cluster/fitness).
+	ContactResetsWindow
+	// MemoryKeepsLeaders leaves its shards with a node that has a memory alarm (cluster/fitness).
+	MemoryKeepsLeaders
+	// HungDiskServes leaves its clients with a node whose disk hangs (cluster/fitness).
+	HungDiskServes
+	// IgnoreLevel reports a node's whole verdict before the feature level allows it (cluster/membership).
+	IgnoreLevel
 	end
 
 	// The simulator does not speak Kafka's protocol, so their packages' tests plant the following bugs.
@@ -433,6 +441,7 @@ var names = [...]string{
 	"step-applied-twice", "step-after-fence", "intent-cleared-early", "late-removal-unbounded",
 	"ack-past-gap", "durable-in-flight",
 	"takeover-drops-will",
+	"contact-resets-window", "memory-keeps-leaders", "hung-disk-serves", "ignore-level",
 	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }
 

@@ -56,9 +56,11 @@ type ClusterNode struct {
 	// Version is known only if Alive is set.
 	Alive   bool   `json:"alive" yaml:"alive"`
 	Version string `json:"version,omitempty" yaml:"version,omitempty"`
-	// State is "alive", "drained", "behind", "starting", "damaged", "disk full", "slow disk", "unreachable"
-	// or "diverged".
+	// State is "alive", "drained", "behind", "starting", "damaged", "disk full", "slow disk", "unsteady",
+	// "unreachable" or "diverged".
 	State string `json:"state" yaml:"state"`
+	// Unfit lists why the node avoids leading or serving, the gravest reason first.
+	Unfit []string `json:"unfit,omitempty" yaml:"unfit,omitempty"`
 	// Leads is the number of shards that the node leads, and Keeps the number that it has a
 	// replica of. Both include the metadata shard.
 	Leads int `json:"leads" yaml:"leads"`

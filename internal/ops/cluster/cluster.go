@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -48,7 +49,8 @@ func DescribeCluster(node ops.Node) apitypes.Cluster {
 		answer.Nodes = append(answer.Nodes, apitypes.ClusterNode{
 			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Gateway: n.Gateway, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
 			Leads: n.Leads, Keeps: n.Keeps, Replaces: uint64(n.Replaces), DiskStalled: n.Stalled,
-			Retiring: n.Retiring, DiskUsed: n.DiskUsed, DiskTotal: n.DiskTotal, DiskWriteTime: n.WriteTime.Microseconds(), DiskSlow: n.Slow,
+			Retiring: n.Retiring, DiskUsed: n.DiskUsed, DiskTotal: n.DiskTotal, DiskWriteTime: n.WriteTime.Microseconds(),
+			DiskSlow: n.Verdict.Has(fitness.SlowDisk), Unfit: n.Verdict.Names(),
 			SafeToStop: &apitypes.SafeToStop{Safe: why == "", Why: why}, Advice: status.NodeAdvice(n),
 		})
 	}

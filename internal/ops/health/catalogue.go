@@ -33,6 +33,7 @@ var Checks = []CheckInfo{
 	{"disk", Broker, true},
 	{"memory", Broker, true},
 	{"cluster", Broker, true},
+	{"nodes", Broker, false},
 	{"placement", Broker, false},
 	{"records", Broker, false},
 	{"clock", Broker, true},

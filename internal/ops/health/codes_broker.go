@@ -18,6 +18,10 @@ const (
 	ClusterDegraded       Code = "CLUSTER_DEGRADED"
 	ClusterAtRisk         Code = "CLUSTER_AT_RISK"
 	ClusterCopying        Code = "CLUSTER_COPYING"
+	NodeLowOnMemory       Code = "NODE_LOW_ON_MEMORY"
+	NodeDiskHung          Code = "NODE_DISK_HUNG"
+	NodeLinkFlapping      Code = "NODE_LINK_FLAPPING"
+	NodeCrashLoop         Code = "NODE_CRASH_LOOP"
 	ShardsUnderReplicated Code = "SHARDS_UNDER_REPLICATED"
 	MoveBlocked           Code = "MOVE_BLOCKED"
 	RecordsMissing        Code = "RECORDS_MISSING"
@@ -121,6 +125,26 @@ var brokerCodes = []Entry{
 		ClusterCopying, on(Cluster), "cluster", Warning, risk,
 		"New nodes do not vote yet.",
 		"Wait until they hold all shards. A cluster of two needs a third node.",
+	},
+	{
+		NodeLowOnMemory, on(Node), "nodes", Warning, risk,
+		"Another node uses more than its `memory.refuse-above`.",
+		"Give that node more memory, or reduce its connections and jobs.",
+	},
+	{
+		NodeDiskHung, on(Node), "nodes", Warning, risk,
+		"A node has shed its clients, because its disk completes no write.",
+		"Repair that node's disk, or replace the node.",
+	},
+	{
+		NodeLinkFlapping, on(Node), "nodes", Warning, risk,
+		"A node has lost contact with the majority three times within two minutes.",
+		"Check that node's network for lost packets and for an interface that goes down.",
+	},
+	{
+		NodeCrashLoop, on(Node), "nodes", Warning, risk,
+		"Another node has crashed three times in a row, each time within two minutes of its start.",
+		"Read that node's log, and look for kills by the kernel or a liveness probe.",
 	},
 	{
 		ShardsUnderReplicated, on(Cluster), "placement", Warning, risk,

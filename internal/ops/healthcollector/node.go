@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -59,7 +60,7 @@ func (c *round) disk(h shard.Health) (summary string) {
 }
 
 func observeMemory(_ context.Context, c *round) (string, error) {
-	summary := c.memory(c.broker.Health().Memory, c.node.Jobs())
+	summary := c.memory(c.broker.Health(), c.node.Jobs())
 	if problem := BudgetProblem(c.node.Budget().Usage()); problem != "" {
 		c.add(health.BudgetExhausted, c.self, "%s: %s", summary, problem)
 	}
@@ -70,7 +71,8 @@ func observeMemory(_ context.Context, c *round) (string, error) {
 }
 
 // memory takes nil for a node without jobs.
-func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
+func (c *round) memory(h shard.Health, jobs *job.Runtime) (summary string) {
+	m := h.Memory
 	summary = display.Size(m.Used) + " used"
 	if m.Limit > 0 {
 		summary += " of " + display.Size(m.Limit)
@@ -79,7 +81,9 @@ func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
 	if jobs != nil {
 		suspended = slices.DeleteFunc(jobs.LocalUsage(), func(u job.Usage) bool { return len(u.SuspendedAt) == 0 })
 	}
-	if m.Low {
+	if h.ForwardsForMemory {
+		c.add(health.MemoryFull, c.self, "%s: this node has handed its shards over, and passes its clients' messages on", summary)
+	} else if m.Low {
 		full := c.add(health.MemoryFull, c.self, "%s: messages are refused", summary)
 		if jobs != nil && len(suspended) == 0 {
 			if largest := jobs.Suspendable(); largest != nil {
@@ -128,6 +132,37 @@ func (c *round) cluster(s *membership.Status) (summary string) {
 		return "a single node"
 	}
 	return fmt.Sprintf("%d nodes; tolerates the loss of one", s.DataNodes())
+}
+
+func observeNodes(_ context.Context, c *round) (string, error) {
+	return c.nodes(new(c.node.Members().Status())), nil
+}
+
+// nodeCodes has the reasons of a verdict that the check "cluster" does not explain.
+var nodeCodes = [...]struct {
+	reason fitness.Verdict
+	code   health.Code
+}{
+	{fitness.MemoryAlarm, health.NodeLowOnMemory},
+	{fitness.HungDisk, health.NodeDiskHung},
+	{fitness.Flapping, health.NodeLinkFlapping},
+	{fitness.CrashLoop, health.NodeCrashLoop},
+}
+
+func (c *round) nodes(s *membership.Status) (summary string) {
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		node, verdict := health.NodeObject(n.ID), n.Verdict
+		if node == c.self {
+			verdict &^= fitness.MemoryAlarm // the check "memory" has it
+		}
+		for _, x := range nodeCodes {
+			if verdict.Has(x.reason) {
+				c.add(x.code, node, "node %d %s", n.ID, x.reason.Predicate())
+			}
+		}
+	}
+	return "no node reports a fault"
 }
 
 func observePlacement(_ context.Context, c *round) (string, error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
@@ -58,6 +59,10 @@ func TestResources(t *testing.T) {
 		}
 		return judged("certificates", func(c *round) string { return c.certificates(all, now) })
 	}
+	lowMemory := func(forwards bool) string {
+		h := shard.Health{Memory: shard.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}, ForwardsForMemory: forwards}
+		return judged("memory", func(c *round) string { return c.memory(h, nil) })
+	}
 	schemas := func(u subject.Usage) string { return judged("schemas", func(c *round) string { return c.schemas(u) }) }
 	wantPrefixes(t, [][2]string{
 		{disk(store.Healthy, 0), "ok: 5.0 MiB free of 3.0 GiB"},
@@ -65,10 +70,8 @@ func TestResources(t *testing.T) {
 		{disk(store.DiskFull, 0), "critical: 5.0 MiB free"},
 		{disk(store.DiskFull, 72<<20), "critical: 5.0 MiB free of 3.0 GiB: messages are refused until 72.0 MiB are free"},
 		{disk(store.Dead, 0), "critical: the storage has failed: EIO"},
-		{
-			judged("memory", func(c *round) string { return c.memory(shard.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}, nil) }),
-			"critical: 2.0 GiB used of 1.0 GiB",
-		},
+		{lowMemory(false), "critical: 2.0 GiB used of 1.0 GiB: messages are refused"},
+		{lowMemory(true), "critical: 2.0 GiB used of 1.0 GiB: this node has handed its shards over"},
 		{items(89, 100, 57<<20), "ok"},
 		{items(90, 0, 0), "ok"},
 		{items(90, 100, 0), "warning: Redis strings"},
@@ -79,6 +82,20 @@ func TestResources(t *testing.T) {
 		{schemas(subject.Usage{Versions: 79_999, Bytes: 100 << 20}), "ok"},
 		{schemas(subject.Usage{Versions: 80_000}), "warning"},
 		{schemas(subject.Usage{Versions: 50_000, Bytes: 103 << 20}), "warning"},
+	})
+}
+
+func TestOtherNodes(t *testing.T) {
+	nodes := func(v fitness.Verdict) string {
+		s := membership.Status{Nodes: []membership.NodeStatus{{Node: &member.Node{ID: 7}, Verdict: v}}}
+		return judged("nodes", func(c *round) string { return c.nodes(&s) })
+	}
+	wantPrefixes(t, [][2]string{
+		{nodes(fitness.Draining | fitness.Unsettled | fitness.RecentAlarm), "ok"},
+		{nodes(fitness.MemoryAlarm | fitness.RecentAlarm), "warning: node 7 has a memory alarm"},
+		{nodes(fitness.HungDisk | fitness.StalledDisk), "warning: node 7 has a hung disk"},
+		{nodes(fitness.Flapping | fitness.NoMajority), "warning: node 7 has an unsteady link"},
+		{nodes(fitness.CrashLoop), "warning: node 7 has crashed repeatedly"},
 	})
 }
 

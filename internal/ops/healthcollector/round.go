@@ -40,6 +40,7 @@ var collectors = map[string]collector{
 	"disk":         observeDisk,
 	"memory":       observeMemory,
 	"cluster":      observeCluster,
+	"nodes":        observeNodes,
 	"placement":    observePlacement,
 	"records":      observeRecords,
 	"clock":        observeClock,

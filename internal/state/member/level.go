@@ -28,6 +28,8 @@ const (
 	DeadLetterStrategy
 	// LastingSubscriptions means that an SNS subscription outlives its queue.
 	LastingSubscriptions
+	// FitnessReports means that a status report has all reasons of its node's verdict.
+	FitnessReports
 	capabilities
 )
 
@@ -37,6 +39,7 @@ var levels = [capabilities]uint32{
 	Trash:                3,
 	DeadLetterStrategy:   3,
 	LastingSubscriptions: 3,
+	FitnessReports:       5,
 }
 
 // Level returns the feature level that brings the capability.

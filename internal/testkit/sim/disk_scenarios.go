@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -25,7 +26,7 @@ func (n *node) starved() bool { return !n.down && n.host.Group(1) != nil && n.ho
 
 // seesSlowDisk reports whether the node's status shows any node as demoted for a slow disk.
 func (n *node) seesSlowDisk() bool {
-	return slices.ContainsFunc(n.members.Status().Nodes, func(s membership.NodeStatus) bool { return s.Slow })
+	return slices.ContainsFunc(n.members.Status().Nodes, func(s membership.NodeStatus) bool { return s.Verdict.Has(fitness.SlowDisk) })
 }
 
 // purgeLog stops the producers, and deletes all records of the topic "log".

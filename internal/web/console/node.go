@@ -60,6 +60,8 @@ func nodeView(q *request) (*view, error) {
 			r.Role, r.Mark = "has diverged and must be replaced", "bad"
 		} else if !n.Reachable() {
 			r.Role, r.Mark = "cannot be reached", "bad"
+		} else if len(n.Verdict.Names()) > 0 {
+			r.Role += ", and " + n.Verdict.Predicate()
 		} else if n.Retiring {
 			r.Role += ", and is retiring"
 		} else if n.State == membership.Behind {

@@ -47,7 +47,7 @@ func serverMetadata(c *call) (map[string]any, error) {
 // healthCheck answers /healthcheck, with status 503 if the node is not healthy.
 func healthCheck(c *call) error {
 	serving := c.node.State() == ops.Serving
-	connected := serving && !c.node.Broker().Metadata.CutOff()
+	connected := serving && c.node.Members().NotServing() == ""
 	status := http.StatusOK
 	if !connected {
 		status = http.StatusServiceUnavailable

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -142,7 +143,7 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_damaged_files", "Files with damage that is not repaired yet.", float64(h.Damaged))
 	s.one(gauge, "polylog_memory_used_bytes", "Memory of the process, without the cache of recent records.", float64(h.Memory.Used))
 	s.one(gauge, "polylog_memory_limit_bytes", "Memory above which produces are refused; 0: never.", float64(h.Memory.Limit))
-	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
+	s.one(gauge, "polylog_memory_low", "1 while this node is above its memory limit, and refuses or forwards produces.", truth(h.Memory.Low))
 	items, itemLimit := s.broker.Items.ItemMemory()
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values, DynamoDB items and MQTT state.", float64(items))
 	s.one(gauge, "polylog_memory_items_limit_bytes",
@@ -237,6 +238,7 @@ func writeCluster(s *scrape) {
 		"How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)
 	writeDisks(s, &status)
+	writeFitness(s, &status)
 	writeLoads(s, &status)
 }
 
@@ -256,11 +258,24 @@ func writeLoads(s *scrape, status *membership.Status) {
 	s.by(gauge, "polylog_shard_commands_per_second", "Commands logged in each of these shards, as a five-minute average.", "shard", commands)
 }
 
+func writeFitness(s *scrape, status *membership.Status) {
+	unfit := map[string]float64{}
+	for _, name := range (^fitness.Verdict(0)).Names() {
+		unfit[name] = 0
+	}
+	for i := range status.Nodes {
+		for _, name := range status.Nodes[i].Verdict.Names() {
+			unfit[name]++
+		}
+	}
+	s.by(gauge, "polylog_cluster_nodes_unfit", "Nodes of the whole cluster that avoid leading or serving, by the reason.", "reason", unfit)
+}
+
 func writeDisks(s *scrape, status *membership.Status) {
 	disks, writeTime := map[string]float64{"full": 0, "slow": 0}, 0.0
 	for _, n := range status.Nodes {
 		disks["full"] += truth(n.State == membership.DiskFull)
-		disks["slow"] += truth(n.Slow)
+		disks["slow"] += truth(n.Verdict.Has(fitness.SlowDisk))
 		if n.ID == s.broker.NodeID() {
 			writeTime = n.WriteTime.Seconds()
 		}

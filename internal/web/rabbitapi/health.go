@@ -26,8 +26,8 @@ func (a *api) aliveness(q *request) {
 		fail(q.w, http.StatusServiceUnavailable, "failed", why)
 		return
 	}
-	if q.broker.Metadata.CutOff() {
-		q.unhealthy("the node has no contact with a majority of its cluster", nil)
+	if why := a.node.Members().NotServing(); why != "" {
+		q.unhealthy(why, nil)
 		return
 	}
 	q.healthy(nil)
@@ -99,8 +99,8 @@ func (a *api) checkReady(q *request) {
 		q.unhealthy("the rabbit node is not currently available to serve", nil)
 	case !slices.ContainsFunc(a.node.Listening(), func(l ops.Listener) bool { return l.Protocol == "amqp" }):
 		q.unhealthy("no active listeners for AMQP/AMQPS", nil)
-	case q.broker.Metadata.CutOff():
-		q.unhealthy("the node has no contact with a majority of its cluster", nil)
+	case a.node.Members().NotServing() != "":
+		q.unhealthy(a.node.Members().NotServing(), nil)
 	case listen.Clients().Full():
 		q.unhealthy("node connection limit is reached", map[string]any{"connections": a.rates.counts().Connections})
 	default:

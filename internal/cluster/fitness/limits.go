@@ -1,0 +1,50 @@
+package fitness
+
+import "time"
+
+const (
+	// StallLimit is how long a write may be pending before the node gives up leadership, and hungAfter before
+	// it sheds its clients.
+	StallLimit = time.Second
+	hungAfter  = 7 * time.Second
+
+	// partialAfter is how long a node may miss a peer that other nodes still reach. It gives them time to notice
+	// that the peer is dead, if it is. It must also be short: after a cut between two nodes, leadership must move
+	// well before their requests time out at 4 s.
+	partialAfter = 900 * time.Millisecond
+
+	// A node sheds its clients once it has lacked a majority for shedAfter within shedWindow. With the 1.1 s that
+	// it takes to notice silence, that is longer than a network's usual hiccup, and lets clients move within 10 s.
+	shedAfter  = 6 * time.Second
+	shedWindow = 30 * time.Second
+	// A link is flapping after flapOutages outages within outageWindow, until it has worked for longestCalm.
+	// A node that has shed its clients admits them after calmPerOutage for each outage but the first, or longestCalm.
+	flapOutages   = 3
+	outageWindow  = 2 * time.Minute
+	calmPerOutage = 10 * time.Second
+	longestCalm   = 30 * time.Second
+	// A gap of pauseAfter between two samples means that the process was paused. For pauseGrace after that, its
+	// connections seem silent although the network may work.
+	pauseAfter = time.Second
+	pauseGrace = 2 * time.Second
+
+	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than SlowWrite,
+	// and SlowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
+	writeWindow       = 30 * time.Second
+	leastWriteSamples = 10
+	SlowWrite         = 100 * time.Millisecond
+	SlowFactor        = 5
+
+	// A node is in a crash loop once loopCrashes processes in a row have each crashed within longestLoopLife.
+	loopCrashes     = 3
+	longestLoopLife = 2 * time.Minute
+	// leastLoopExit is the least uptime that ends a crash loop.
+	leastLoopExit = 10 * time.Second
+)
+
+// These are the waits before a node leads again: after any trouble, a memory alarm, and a slow disk.
+var (
+	settling = waits{10 * time.Second, 80 * time.Second}
+	alarmed  = waits{30 * time.Second, 30 * time.Minute}
+	slowed   = waits{time.Minute, 30 * time.Minute}
+)

@@ -1,0 +1,242 @@
+package fitness
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// node feeds a Window with four samples a second.
+type node struct {
+	window *Window
+	now    time.Time
+	peer   Peer
+	// votersUp is since when the other voters have been running.
+	votersUp time.Time
+	stalled  time.Duration
+}
+
+func newNode() *node {
+	start := time.Unix(1e9, 0)
+	n := &node{window: NewWindow(), now: start, votersUp: start.Add(-time.Hour)}
+	n.run(strings.Repeat(".", 5), NoMajority)
+	return n
+}
+
+// run plays a script with a character for each second:
+//
+//	.  all is well          x  no majority           d  the other voters are down    s  starting, without a majority
+//	m  a memory alarm       h  the disk hangs        p  the process is paused
+//
+// It returns a character for each second, which is "#" if any of its verdicts had one of the given reasons.
+func (n *node) run(script string, reasons Verdict) string {
+	var shown []byte
+	for _, c := range script {
+		mark := byte('.')
+		for range 4 {
+			n.now = n.now.Add(time.Second / 4)
+			if c != 'p' && n.window.Judge(n.sample(c)).Has(reasons) {
+				mark = '#'
+			}
+		}
+		shown = append(shown, mark)
+	}
+	return string(shown)
+}
+
+func (n *node) sample(c rune) *Sample {
+	s := &Sample{At: n.now, Facts: MemoryAlarm.If(c == 'm') | Starting.If(c == 's'), Majority: !strings.ContainsRune("xds", c)}
+	n.stalled += time.Second / 4
+	if c != 'h' {
+		n.stalled = 0
+	}
+	if c == 'd' {
+		n.votersUp = n.now
+	}
+	if s.Majority {
+		s.Peers, s.YoungestVoter = []Peer{n.peer}, n.now.Sub(n.votersUp)
+	}
+	s.Stalled = n.stalled
+	return s
+}
+
+func TestVerdicts(t *testing.T) {
+	const sheds = NoMajority | HungDisk
+	for _, c := range []struct {
+		name         string
+		peer         Verdict
+		reasons      Verdict
+		script, want string
+	}{
+		{
+			"a cut sheds, and its end admits at once", 0, sheds,
+			"xxxxxxxxxx..xxxx..",
+			"......####........",
+		},
+		{
+			"a cut of a few seconds sheds nobody", 0, sheds | Flapping,
+			"xxxxx.....",
+			"..........",
+		},
+		{
+			"nor does a pause, after which the connections seem silent", 0, sheds | Flapping,
+			"ppx..ppx..ppppppppppppx..",
+			".........................",
+		},
+		{
+			"nor a start that waits for the others", 0, sheds,
+			"ssssssssssx..",
+			".............",
+		},
+		{
+			"short contacts do not end an outage", 0, sheds,
+			"xx.xx.xx.xx.xx..............................x",
+			"............#################################",
+		},
+		{
+			"a flapping link must work for a while", 0, sheds,
+			"xxxx.xxxx............",
+			".......############..",
+		},
+		{
+			"unless no other node takes clients", NoMajority, sheds,
+			"xxxx.xxxx............",
+			".......##............",
+		},
+		{
+			"three outages are a flapping link", 0, Flapping,
+			"x.........x.........x...............................",
+			"....................###############################.",
+		},
+		{
+			"but not if the other nodes were down", 0, Flapping,
+			"dd...dd...dd...dd...",
+			"....................",
+		},
+		{
+			"a hung disk sheds", 0, sheds,
+			"hhhhhhhhhh..",
+			"......####..",
+		},
+		{
+			"unless all disks hang", StalledDisk, sheds,
+			"hhhhhhhhhh..",
+			"............",
+		},
+		{
+			"each relapse doubles the wait before the node leads again", 0, Unsettled,
+			"hh............hh......................",
+			"############..######################..",
+		},
+		{
+			"an alarm keeps the load away for a while", 0, RecentAlarm,
+			"m................................",
+			"###############################..",
+		},
+	} {
+		n := newNode()
+		n.peer.Verdict = c.peer
+		if got := n.run(c.script, c.reasons); got != c.want {
+			t.Errorf("%s:\n     %s\n got %s\nwant %s", c.name, c.script, got, c.want)
+		}
+	}
+}
+
+func TestTheOnlyVoterKeepsItsClients(t *testing.T) {
+	v := NewWindow().Judge(&Sample{At: time.Unix(1e9, 0), Majority: true, OnlyVoter: true, Stalled: time.Minute, Peers: []Peer{{}}})
+	if !v.Serves() {
+		t.Error(v)
+	}
+}
+
+func TestWhichDiskIsSlow(t *testing.T) {
+	const ms = time.Millisecond
+	type times = []time.Duration
+	for _, c := range []struct {
+		name        string
+		own, others times // own repeats each second; 0 is a second without writes
+		want        bool
+	}{
+		{"steadily slow", times{900 * ms}, times{ms, 2 * ms}, true},
+		{"one of two slow disks", times{900 * ms}, times{900 * ms, ms}, true},
+		{"slower, but fast enough", times{90 * ms}, times{ms, ms}, false},
+		{"all are slow", times{900 * ms}, times{300 * ms, 400 * ms}, false},
+		{"single stalls", times{ms, ms, 9000 * ms}, times{ms, ms}, false},
+		{"too few writes", times{0, 0, 0, 900 * ms}, times{ms, ms}, false},
+		{"nothing to compare with", times{900 * ms}, nil, false},
+	} {
+		w, s := NewWindow(), Sample{At: time.Unix(1e9, 0), Majority: true}
+		for _, other := range c.others {
+			s.Peers = append(s.Peers, Peer{WriteTime: other})
+		}
+		var v Verdict
+		for i := range 60 {
+			s.At, s.WriteTime = s.At.Add(time.Second), c.own[i%len(c.own)]
+			v = w.Judge(&s)
+		}
+		if v.Has(SlowDisk) != c.want {
+			t.Errorf("%s: slow is %v", c.name, !c.want)
+		}
+	}
+}
+
+func TestRelapsesLengthenTheWait(t *testing.T) {
+	p, now := probation{}, time.Unix(1e9, 0)
+	for _, minutes := range []struct{ pause, wait int }{{0, 1}, {2, 2}, {1, 2}, {3, 4}, {5, 8}, {9, 16}, {17, 30}, {31, 30}, {61, 1}} {
+		now = now.Add(time.Duration(minutes.pause) * time.Minute)
+		p.note(slowed, now)
+		if end := now.Add(time.Duration(minutes.wait) * time.Minute); !p.lasts(end.Add(-time.Second)) || p.lasts(end) {
+			t.Fatalf("after a pause of %d minutes the wait is %v", minutes.pause, p.wait)
+		}
+	}
+}
+
+func TestWhoForwards(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		own, two, three Verdict
+		want            bool
+	}{
+		{"no alarm", 0, 0, 0, false},
+		{"one node has room", MemoryAlarm, MemoryAlarm, 0, true},
+		{"all lack memory", MemoryAlarm, MemoryAlarm, MemoryAlarm, false},
+		{"the node with memory cannot lead", MemoryAlarm, MemoryAlarm, FullDisk, false},
+	} {
+		if got := c.own.Forwards([]Peer{{Verdict: c.two}, {Verdict: c.three}}); got != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}
+
+func TestCrashLoop(t *testing.T) {
+	type process struct {
+		seconds int
+		stopped bool
+	}
+	crash, stop := process{20, false}, process{20, true}
+	for _, c := range []struct {
+		name      string
+		processes []process
+		want      bool
+	}{
+		{"three crashes", []process{crash, crash, crash, {1, false}}, true},
+		{"two crashes", []process{crash, crash, {1, false}}, false},
+		{"as long as the others", []process{crash, crash, crash, {40, false}}, true},
+		{"more than twice as long", []process{crash, crash, crash, {42, false}}, false},
+		{"restarts by an operator", []process{stop, stop, stop, stop, {1, false}}, false},
+		{"a long life in between", []process{crash, crash, {200, false}, crash, {1, false}}, false},
+	} {
+		r, now := Restarts{}, time.Unix(1e9, 0)
+		var v Verdict
+		for _, p := range c.processes {
+			now = now.Add(5 * time.Second)
+			for second := 1; second <= p.seconds; second++ {
+				now = now.Add(time.Second)
+				v = r.Judge(Draining.If(p.stopped && second == p.seconds), time.Duration(second)*time.Second, now)
+			}
+		}
+		if v.Has(CrashLoop) != c.want {
+			t.Errorf("%s: a loop is %v", c.name, !c.want)
+		}
+	}
+}
