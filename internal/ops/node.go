@@ -20,6 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/sql"
@@ -69,11 +70,12 @@ type Lifecycle interface {
 
 // Components gives access to the parts of a node.
 type Components interface {
-	// Logger, Audit, Budget and Calls are available from the start.
+	// Logger, Audit, Budget, Calls and Shedder are available from the start.
 	Logger() *slog.Logger
 	Audit() *audit.Log
 	Budget() *budget.Budget
 	Calls() *membership.Calls
+	Shedder() *listen.Shedder
 	// Meter, Monitor, Sampler, Operations and Searches are shared by all front ends, and also available from the start.
 	Meter() *Meter
 	Monitor() *Monitor

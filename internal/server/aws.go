@@ -36,6 +36,7 @@ func startAWS(s *Server) (service, error) {
 			Clock:        s.opts.Clock,
 			Budget:       s.Budget(),
 			OnRequest:    s.Broker().NoteRequest,
+			Shedding:     s.shedder.Port("aws"),
 			Strict:       s.opts.Config.AWS.Strict,
 			Services: []aws.Service{
 				sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),

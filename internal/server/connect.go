@@ -24,7 +24,7 @@ func connectProtocol() *protocol {
 		name: "connect", title: "Connectors", hint: "Kafka Connect's REST API; or run polylog connector",
 		endpoint: func(c *config.Config) config.Endpoint { return c.Connect.Endpoint },
 		alpn:     []string{"h2", "http/1.1"},
-		start:    func(s *Server) (service, error) { return httpService{s.newHTTPServer(web.NewConnect(s))}, nil },
+		start:    func(s *Server) (service, error) { return s.newHTTPService("connect", web.NewConnect(s)), nil },
 	}
 }
 

@@ -28,6 +28,7 @@ func (s *Server) serveHTTP() {
 		return
 	}
 	s.http = s.newHTTPServer(web.New(s))
+	s.shedder.EndKeepAlives(s.http)
 	s.accept(protocolHTTP, s.http.Serve)
 }
 
@@ -60,6 +61,13 @@ func (s *Server) noted(h http.Handler) http.Handler {
 
 // httpService adapts an HTTP server to the service interface.
 type httpService struct{ *http.Server }
+
+// newHTTPService returns the service of a protocol that has an HTTP port of its own.
+func (s *Server) newHTTPService(protocol string, h http.Handler) httpService {
+	server := s.newHTTPServer(h)
+	s.shedder.Port(protocol).ShedHTTP(server)
+	return httpService{server}
+}
 
 // Serve implements service. A node closes its listeners before it calls Shutdown, which net/http
 // reports as an error.

@@ -12,6 +12,6 @@ func sqlProtocol() *protocol {
 		optional:        func(c *config.Config) *config.OptionalEndpoint { return &c.SQL.OptionalEndpoint },
 		optionalAddress: config.DefaultSQL, marker: "SQLPORT",
 		alpn:  []string{"h2", "http/1.1"},
-		start: func(s *Server) (service, error) { return httpService{s.newHTTPServer(web.NewSQL(s))}, nil },
+		start: func(s *Server) (service, error) { return s.newHTTPService("sql", web.NewSQL(s)), nil },
 	}
 }

@@ -85,10 +85,12 @@ func (s *Server) startProtocols() error {
 	return nil
 }
 
-// acceptClients lets the protocols accept their connections.
+// acceptClients lets the protocols accept their connections, whenever the node is fit to serve.
 func (s *Server) acceptClients() {
+	s.running.Go(func() { s.shedWhileUnfit(s.halted) })
 	for _, r := range s.services {
-		s.accept(r.protocol.name, r.Serve)
+		port := s.shedder.Port(r.protocol.name)
+		s.accept(r.protocol.name, func(l net.Listener) error { return r.Serve(port.Listener(l)) })
 	}
 }
 

@@ -12,6 +12,6 @@ func registryProtocol() *protocol {
 		optional:        func(c *config.Config) *config.OptionalEndpoint { return &c.Registry.OptionalEndpoint },
 		optionalAddress: config.DefaultRegistry, marker: "REGISTRY",
 		alpn:  []string{"h2", "http/1.1"},
-		start: func(s *Server) (service, error) { return httpService{s.newHTTPServer(web.NewRegistry(s))}, nil },
+		start: func(s *Server) (service, error) { return s.newHTTPService("registry", web.NewRegistry(s)), nil },
 	}
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -94,6 +95,7 @@ type Server struct {
 	inspecting bool
 
 	listeners []listener
+	shedder   *listen.Shedder
 	services  []runningService // written only while the server starts
 	audit     *audit.Log
 	auditFile *os.File            // nil without log.audit-file
@@ -216,6 +218,7 @@ func prepare(opts Options) *Server {
 		timers:  timers,
 		log:     opts.Logger,
 		started: time.Now(),
+		shedder: listen.NewShedder(),
 		failure: make(chan error, 1),
 		begun:   make(chan struct{}),
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 )
@@ -100,6 +101,8 @@ func Explain(err error) (message, hint string, code int) {
 		return err.Error(), "log in with --user name:password, " + UserEnv + " or a profile", ExitUnreachable
 	case distrusted(err) != "":
 		return err.Error(), distrusted(err), ExitUnreachable
+	case errors.Is(err, kafkaclient.ErrUnreachable) && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)):
+		return err.Error(), resetHint, ExitUnreachable
 	case errors.Is(err, kafkaclient.ErrUnreachable):
 		return err.Error(), "'polylog serve' starts a server; --brokers or " + brokersEnv + " names another one", ExitUnreachable
 	case errors.Is(err, context.DeadlineExceeded):
@@ -107,6 +110,10 @@ func Explain(err error) (message, hint string, code int) {
 	}
 	return err.Error(), "", ExitFailed
 }
+
+// resetHint is for a Kafka port that resets connections, since Kafka's protocol cannot give a reason.
+const resetHint = "a node refuses clients while it has no majority or a hung disk: 'polylog health' shows that, and --brokers or " +
+	brokersEnv + " names another node"
 
 // ExitError is the exit code of the user's command. Polylog adds no message to it.
 type ExitError int

@@ -13,8 +13,12 @@ type Definitions interface {
 	Lookup(find func() bool) (found bool, err error)
 }
 
-// admit holds a request back while the node is out of contact with its cluster.
+// admit holds a request back while the node is out of contact with its cluster, and refuses it if
+// its client was shed.
 func (x *exchange) admit() error {
+	if err := x.call.Shed(); err != nil {
+		return err
+	}
 	d := x.s.opts.Definitions
 	if d == nil {
 		return nil
@@ -22,6 +26,15 @@ func (x *exchange) admit() error {
 	x.call.definitions = d
 	if err := d.AdmitRequest(x.call.Gone); err != nil {
 		return ErrUnavailable.Say("%v", err)
+	}
+	return nil
+}
+
+// Shed returns ErrUnavailable if the node has shed the client, which also cancels Call.Context, and
+// otherwise nil. An operation that waits for messages ends with this error.
+func (c *Call) Shed() error {
+	if why := listen.ShedCause(c.Context); why != nil {
+		return ErrUnavailable.Say("%v", why)
 	}
 	return nil
 }

@@ -34,6 +34,8 @@ type Options struct {
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
 	Audit *audit.Log
+	// Shedding, if not nil, sheds and refuses the clients while the node is unfit to serve.
+	Shedding *listen.Port
 	// Strict refuses the requests that Call.Tolerate otherwise logs.
 	Strict bool
 	// Logger; default slog.Default().
@@ -86,6 +88,9 @@ func New(opts Options) *Server {
 			admit(nc, state)
 			s.track(nc, state)
 		},
+	}
+	if opts.Shedding != nil {
+		opts.Shedding.ShedHTTP(s.http)
 	}
 	listen.LogErrors(s.http, s.log)
 	return s

@@ -132,6 +132,13 @@ func (c *conn) Abort() {
 	})
 }
 
+// Shed implements listen.Conn. Kafka has no goodbye: a client that loses its connection asks another
+// broker for metadata, and repeats its requests.
+func (c *conn) Shed(error) {
+	listen.Sever(c.nc)
+	c.Abort()
+}
+
 // Drain stops the reader; requests in flight are still answered.
 func (c *conn) Drain() {
 	c.pipe.end()

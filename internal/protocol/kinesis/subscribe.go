@@ -109,7 +109,7 @@ func (r *request) subscribe(in *subscribeInput, w *aws.Writer) error {
 			return err
 		}
 	}
-	return nil
+	return r.Shed()
 }
 
 func (r *request) subscribedTwice(s *subscription) error {

@@ -20,6 +20,10 @@ type Conn interface {
 	// Drain makes Serve return once the requests in flight are answered. Any goroutine
 	// may call it, even before Serve.
 	Drain()
+	// Shed tells the client, as far as the protocol can, that it must go to another node, and
+	// makes Serve return. It must not block, nor wait for the broker before it tells the client.
+	// Any goroutine may call it, even before Serve. Abort follows after shedTime.
+	Shed(why error)
 	// Abort makes Serve return at once. Any goroutine may call it.
 	Abort()
 }
@@ -53,11 +57,12 @@ func New[C Conn](room *Room, log *slog.Logger, open func(net.Conn) C) *Gate[C] {
 // Serve accepts connections from l. It returns nil after Shutdown or when l is closed.
 // If the process or system runs out of sockets, it backs off and retries.
 func (g *Gate[C]) Serve(l net.Listener) error {
+	source, _ := l.(portListener)
 	for {
 		nc, err := l.Accept()
 		switch {
 		case err == nil && g.room.acquire(g.log):
-			g.admit(nc, g.room.release)
+			g.admit(nc, source.port, g.room.release)
 		case err == nil:
 			_ = nc.Close()
 		case g.stopping() || errors.Is(err, net.ErrClosed):
@@ -73,12 +78,12 @@ func (g *Gate[C]) Serve(l net.Listener) error {
 }
 
 // Admit serves an in-process connection on a new goroutine, or closes it after
-// Shutdown. It does not count against the connection limit.
-func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, func() {}) }
+// Shutdown. It does not count against the connection limit, and no Shedder ends it.
+func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, nil, func() {}) }
 
 // admit serves a connection on a new goroutine, and calls the given function when the
-// connection has ended.
-func (g *Gate[C]) admit(nc net.Conn, leave func()) {
+// connection has ended. port may be nil.
+func (g *Gate[C]) admit(nc net.Conn, port *Port, leave func()) {
 	g.mu.Lock()
 	ok := !g.closing
 	if ok {
@@ -91,16 +96,23 @@ func (g *Gate[C]) admit(nc net.Conn, leave func()) {
 		leave()
 		return
 	}
-	go g.serve(nc, leave)
+	go g.serve(nc, port, leave)
 }
 
-func (g *Gate[C]) serve(nc net.Conn, leave func()) {
+func (g *Gate[C]) serve(nc net.Conn, port *Port, leave func()) {
 	defer g.running.Done()
 	defer leave()
 	defer g.unregister(nc)
+	stopWatching, refusal := port.watch(func(ended *period) { g.shed(nc, ended.cause()) })
+	if refusal != nil {
+		Sever(nc)
+		_ = nc.Close()
+		return
+	}
+	defer stopWatching()
 	ready, lacking, err := establish(nc)
 	if err != nil {
-		if !g.stopping() && !errors.Is(err, io.EOF) { // do not log port probes
+		if !g.stopping() && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // do not log port probes and shed clients
 			g.log.Info("refusing a client: no "+lacking, "client", nc.RemoteAddr().String(), "error", err)
 		}
 		_ = nc.Close()

@@ -19,6 +19,8 @@ const (
 	acceptPause = 100 * time.Millisecond
 	// handshakeTime is how long a client may take for the TLS handshake, and again for that of WebSocket.
 	handshakeTime = 10 * time.Second
+	// shedTime is how long a connection that is shed may take to say goodbye.
+	shedTime = time.Second
 	// maxPEM bounds a file of certificates or keys, in bytes.
 	maxPEM = 4 << 20
 

@@ -32,6 +32,9 @@ func (e *echo) Serve() {
 	_ = e.nc.Close()
 }
 
+// Shed does nothing, like a connection that waits for the broker.
+func (*echo) Shed(error) {}
+
 func (e *echo) Drain() { _ = e.nc.SetReadDeadline(time.Unix(1, 0)) }
 
 func (e *echo) Abort() { e.once.Do(func() { close(e.stuck) }) }

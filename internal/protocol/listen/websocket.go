@@ -47,6 +47,9 @@ type awaitingUpgrade struct {
 	opts *WebSocket
 }
 
+// NetConn returns the wrapped connection.
+func (c *awaitingUpgrade) NetConn() net.Conn { return c.Conn }
+
 // Accept implements net.Listener.
 func (l webSocketListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()

@@ -22,9 +22,10 @@ import (
 // lentConn is a Conn whose socket the test uses.
 type lentConn struct{ ended <-chan struct{} }
 
-func (c lentConn) Serve() { <-c.ended }
-func (lentConn) Drain()   {}
-func (lentConn) Abort()   {}
+func (c lentConn) Serve()   { <-c.ended }
+func (lentConn) Drain()     {}
+func (lentConn) Shed(error) {}
+func (lentConn) Abort()     {}
 
 // serveWebSocket serves one client at a time, of a protocol whose frames end with NUL.
 func serveWebSocket(t *testing.T) (address string, accepted <-chan *WebSocketConn) {

@@ -227,6 +227,8 @@ func (c *connection) Disconnect(reason string) {
 	case c.evicted != nil:
 		c.server.opts.Logger.Info("closing an MQTT connection", "client", c.Address(), "client_id", c.clientID, "reason", c.evicted)
 		c.announceClose(c.evicted)
+	case c.WasShed():
+		c.announceClose(wire.Errorf(wire.UseAnotherServer, "%s", reason))
 	case reason == rabbit.ShutdownReason:
 		c.announceClose(wire.Errorf(wire.ShuttingDown, "the server is shutting down"))
 	default:

@@ -102,9 +102,14 @@ func (ch *Channel) flush() bool {
 // Release submits pending publishes, cancels consumers and requeues unacknowledged deliveries.
 // It returns once other consumers can receive the requeued messages.
 func (ch *Channel) Release() {
-	if ch.closing {
-		return
+	if !ch.closing {
+		ch.releaseConsumers(ch.stop())
 	}
+}
+
+// stop is the first half of Release, after which the channel has no more output. It returns the
+// consumers for releaseConsumers.
+func (ch *Channel) stop() map[string]*Subscription {
 	ch.dropHeldOfLink()
 	ch.flush()
 	ch.closing = true
@@ -124,6 +129,11 @@ func (ch *Channel) Release() {
 	consumers := ch.consumers
 	ch.consumers = nil
 	ch.mu.Unlock()
+	return consumers
+}
+
+// releaseConsumers is the second half of Release, which waits for the broker.
+func (ch *Channel) releaseConsumers(consumers map[string]*Subscription) {
 	if ch.leases != nil {
 		ch.await(ch.leases.Close)
 		ch.leases = nil

@@ -67,6 +67,7 @@ type readState struct {
 	drained  bool          // everything that was read is parsed
 	deferred bool          // the poller has left something to the connection's own goroutine
 	abort    bool          // close the socket without further output
+	shed     bool          // see WasShed
 }
 
 // transport holds the client's callbacks into its connection.
@@ -190,6 +191,31 @@ func (s *Client) ForceClose(why string) {
 		s.abort = true
 	}
 }
+
+// closeForShedding is ForceClose at a node that may have no majority. It tells the client first,
+// because releasing its deliveries and exclusive queues may take until the majority returns.
+func (s *Client) closeForShedding(why string) {
+	if s.phase != Running {
+		s.ForceClose(why)
+		return
+	}
+	s.phase, s.shed = Closing, true // a blocked publish waits only in the phase Running
+	consumers := make(map[*Channel]map[string]*Subscription)
+	for ch := range s.channels {
+		if !ch.closing {
+			consumers[ch] = ch.stop()
+		}
+	}
+	s.protocol.Disconnect(why)
+	s.endQuiet()
+	for ch, its := range consumers {
+		ch.releaseConsumers(its)
+	}
+	s.deleteExclusiveQueues()
+}
+
+// WasShed reports whether the connection is being closed because the client must use another node.
+func (s *Client) WasShed() bool { return s.shed }
 
 // Drain is ForceClose after the input that is already in transit. Any goroutine may call it.
 func (s *Client) Drain() { s.drain() }

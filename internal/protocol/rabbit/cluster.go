@@ -3,6 +3,7 @@ package rabbit
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 	"time"
 
@@ -103,8 +104,11 @@ func (s *Server) EndUser(user string) {
 	s.opts.Cluster.AskAll(context.Background(), serviceEndUser, []byte(user))
 }
 
-// CloseOnLapse closes all connections whenever the other nodes consider this node failed, so
-// that clients reconnect to a working node. It returns when ctx is done.
+var errLapsed = errors.New("this node has lost contact with its cluster")
+
+// CloseOnLapse sheds all connections whenever the other nodes consider this node failed, because
+// they delete its exclusive queues. The node may be fit to serve by then, as after a freeze. It
+// returns when ctx is done.
 func (s *Server) CloseOnLapse(ctx context.Context) {
 	for {
 		select {
@@ -112,8 +116,10 @@ func (s *Server) CloseOnLapse(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for _, c := range s.open() {
-			c.client.Post(func() { c.client.ForceClose("this node has lost contact with its cluster") })
+		s.mu.Lock()
+		for _, l := range s.listeners {
+			l.gate.ShedAll(errLapsed)
 		}
+		s.mu.Unlock()
 	}
 }

@@ -184,6 +184,11 @@ func (c *conn) Drain() {
 	c.client.Post(func() { c.shutdownBy = time.Now().Add(shutdownReadTime) })
 }
 
+// Shed implements listen.Conn.
+func (c *conn) Shed(why error) {
+	c.client.Post(func() { c.client.closeForShedding(why.Error()) })
+}
+
 // sendShutdown tells the client that the server shuts down.
 func (c *conn) sendShutdown() {
 	c.shutdownBy = time.Time{}
@@ -449,6 +454,9 @@ func (c *conn) yieldToConsumers(behind func() bool) {
 // waitForAlarm waits a moment for a resource alarm to clear. It returns false when the
 // connection is to end.
 func (c *conn) waitForAlarm() bool {
+	if c.client.phase == Closing {
+		return false
+	}
 	t := time.NewTimer(c.server.times.alarmPoll)
 	defer t.Stop()
 	select {

@@ -13,7 +13,7 @@ type Protocol interface {
 	// FeedNonBlocking handles the first frame of b if that cannot block, and returns its length or
 	// 0. It runs on the poller, and reports errors through Client.Defer.
 	FeedNonBlocking(b []byte) int
-	// Disconnect tells the client that the server closes the connection. Its channels are released.
+	// Disconnect tells the client that the server closes the connection. Its channels send nothing more.
 	Disconnect(reason string)
 	// Blocked reports that publishing has stopped for a reason, or has resumed if that is empty.
 	Blocked(reason string)

@@ -122,6 +122,9 @@ func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Durati
 	s.waiter.Cancel()
 	switch {
 	case !alive:
+		if why := s.shed.Load(); why != nil {
+			s.Error("LOADING " + (*why).Error()) // of the codes that clients retry, only this one also makes redis-py reconnect
+		}
 		s.over = true
 		return false
 	case s.unblocked.Load() == unblockTimeout:

@@ -17,7 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
-// conn is one connection. Except for Drain and Abort, only its own goroutine may use it, or its
+// conn is one connection. Except for Drain, Shed and Abort, only its own goroutine may use it, or its
 // coroutine while the poller has the socket (polled.go). A subscriber's second goroutine calls
 // writeAll while it has the output (pushes.go).
 type conn struct {
@@ -124,6 +124,13 @@ func (c *conn) Drain() {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	c.session.rouse()
 	signal(c.room)
+}
+
+// Shed implements listen.Conn. Only a blocked command gets an error: an idle client would take one for
+// the reply to its next command, and a write that is in flight may still be applied.
+func (c *conn) Shed(why error) {
+	c.session.shed.Store(&why)
+	c.Drain()
 }
 
 func (c *conn) serve() error {

@@ -31,6 +31,8 @@ type session struct {
 
 	// aborted is closed when the connection is given up.
 	aborted chan struct{}
+	// shed is set when the node sheds the client, and says why.
+	shed atomic.Pointer[error]
 
 	streams map[string]*stream // by key
 	packer  fields.Packer

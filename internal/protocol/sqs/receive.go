@@ -40,6 +40,9 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.Shed(); err != nil && len(got) == 0 {
+		return nil, err
+	}
 	if len(got) == 0 && !c.FIFO() {
 		if counts, err := r.queue.Counts(); err != nil {
 			return nil, ofBroker(err)

@@ -169,3 +169,8 @@ func write(w http.ResponseWriter, status int, body any) {
 func Forbidden(w http.ResponseWriter, why string) {
 	write(w, http.StatusForbidden, rest.Error{Code: http.StatusForbidden, Message: why})
 }
+
+// Unavailable answers with status 503 and the reason, in the API's format.
+func Unavailable(w http.ResponseWriter, why string) {
+	write(w, http.StatusServiceUnavailable, rest.Error{Code: http.StatusServiceUnavailable, Message: why})
+}

@@ -91,8 +91,13 @@ func (c *call) fail(e *ksqltypes.Error, entities json.RawMessage) {
 }
 
 // Forbidden answers with status 403 and the reason, in the API's format.
-func Forbidden(w http.ResponseWriter, why string) {
+func Forbidden(w http.ResponseWriter, why string) { refuse(w, http.StatusForbidden, why) }
+
+// Unavailable answers with status 503 and the reason, in the API's format.
+func Unavailable(w http.ResponseWriter, why string) { refuse(w, http.StatusServiceUnavailable, why) }
+
+func refuse(w http.ResponseWriter, status int, why string) {
 	w.Header().Set("Content-Type", jsonType)
-	w.WriteHeader(http.StatusForbidden)
-	_, _ = w.Write(appendJSON(nil, failure(http.StatusForbidden, "%s", why))) // fails only if the client is gone
+	w.WriteHeader(status)
+	_, _ = w.Write(appendJSON(nil, failure(status, "%s", why))) // fails only if the client is gone
 }

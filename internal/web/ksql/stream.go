@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -151,6 +152,9 @@ func (s *stream) failure(err error) *ksqltypes.Error {
 	}
 	if login, ok := errors.AsType[*ksqltypes.Error](context.Cause(s.ctx)); ok {
 		return login
+	}
+	if why := listen.ShedCause(s.ctx); why != nil {
+		return failure(http.StatusServiceUnavailable, "%v", why)
 	}
 	body := errorOf(err)
 	if body.Status() == http.StatusForbidden {

@@ -95,9 +95,22 @@ func (s *scrape) connections() map[string]float64 {
 	return open
 }
 
+func writeShedding(s *scrape) {
+	shed, refused := map[string]float64{}, map[string]float64{}
+	for _, l := range s.node.Listening() {
+		closed, turnedAway := s.node.Shedder().Port(l.Protocol).Counts()
+		shed[l.Protocol], refused[l.Protocol] = float64(closed), float64(turnedAway)
+	}
+	s.by(counter, "polylog_connections_shed_total",
+		"Connections of each `protocol` that the node closed because it was unfit to serve.", "protocol", shed)
+	s.by(counter, "polylog_connections_refused_total",
+		"New connections of each `protocol` that the node refused because it was unfit to serve.", "protocol", refused)
+}
+
 func writeClients(s *scrape) {
 	s.by(gauge, "polylog_connections", "Open connections of Kafka, AMQP, MQTT, STOMP, Redis and the AWS APIs.", "protocol", s.connections())
 	s.one(gauge, "polylog_connections_limit", "Maximum number of connections of all protocols together.", float64(listen.Clients().Limit()))
+	writeShedding(s)
 	writeRabbitProtocols(s)
 	expiry := map[string]float64{}
 	for _, l := range s.node.Listening() {

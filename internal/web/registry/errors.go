@@ -97,3 +97,9 @@ func Forbidden(w http.ResponseWriter, why string) {
 	w.Header().Set("Content-Type", contentType)
 	fail(w, &failure{codeDenied, why})
 }
+
+// Unavailable answers with status 503 and the reason, in the API's format.
+func Unavailable(w http.ResponseWriter, why string) {
+	w.Header().Set("Content-Type", contentType)
+	fail(w, &failure{http.StatusServiceUnavailable, why})
+}

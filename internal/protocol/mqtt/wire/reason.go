@@ -30,6 +30,7 @@ const (
 	Administrative      Reason = 0x98
 	InvalidPayload      Reason = 0x99
 	UnsupportedQoS      Reason = 0x9b
+	UseAnotherServer    Reason = 0x9c
 )
 
 // Failed reports whether the code is an error.
