@@ -74,8 +74,12 @@ func TestOnlyLiveBrokersAreListed(t *testing.T) {
 	eventually(t, "two brokers are listed", func() bool { return brokers() == 2 })
 	servers[2].Kill()
 	until(t, servers[1], "alone", func(s *status) bool { return !s.Nodes[1].Alive && s.Leader == 0 })
-	if n := brokers(); n != 3 {
-		t.Errorf("a node without a majority lists %d brokers", n)
+	// On a slow machine, the node has begun to shed its clients by now.
+	answer, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
+	if err != nil && !shed.MatchString(err.Error()) {
+		t.Error(err)
+	} else if err == nil && len(answer.Brokers) != 3 {
+		t.Errorf("a node without a majority lists %d brokers", len(answer.Brokers))
 	}
 }
 

@@ -44,6 +44,38 @@ func TestMQTTSurvivesKills(t *testing.T) {
 	f.verify()
 }
 
+// TestShedDeviceGetsNoLateWill cuts a node off. One of its devices stays away, and the other continues at another
+// node. When the cut heals, the node must publish only the first one's will, and leave the second one's session alone.
+func TestShedDeviceGetsNoLateWill(t *testing.T) {
+	t.Parallel()
+	network := threeProxied(t, harness.WithMQTT)
+	var lost, got topicSet
+	connect := func(node uint64, id string) paho.Client {
+		o := mqttOptions("tcp://" + network.servers[node].Address("mqtt")).SetClientID(id).SetCleanSession(false)
+		o.SetWill("state/"+id, "gone", 1, true).SetDefaultPublishHandler(got.add)
+		return connectMQTT(t, o.SetConnectionLostHandler(func(paho.Client, error) { lost.Store(fmt.Sprint(id, " at ", node), true) }))
+	}
+	connect(3, "absent")
+	check(t, outcome(t.Context(), connect(3, "moved").Subscribe("orders", 1, nil)))
+
+	heal := network.isolate(3)
+	lost.await(t, "a handler of lost connections", "absent at 3", "moved at 3")
+	moved := connect(1, "moved")
+	check(t, outcome(t.Context(), moved.Publish("state/moved", 1, true, "online")))
+	heal()
+
+	watcher := connect(3, "watcher")
+	check(t, outcome(t.Context(), watcher.Subscribe("state/absent", 1, nil)))
+	got.await(t, "the watcher", "state/absent")
+	state := make(chan string, 2)
+	check(t, outcome(t.Context(), watcher.Subscribe("state/moved", 1, func(_ paho.Client, m paho.Message) { state <- string(m.Payload()) })))
+	if is := <-state; is != "online" {
+		t.Errorf("the device that has moved is %s", is)
+	}
+	check(t, outcome(t.Context(), watcher.Publish("orders", 1, false, "m")))
+	got.await(t, "the device that has moved", "orders")
+}
+
 func TestMQTTSurvivesRestartsOfASingleNode(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.WithMQTT)

@@ -64,17 +64,18 @@ func (c *proxiedConn) affectedBy(cut *partition) bool {
 }
 
 // threeProxied starts a cluster of three nodes behind proxies.
-func threeProxied(t *testing.T) *proxied {
+func threeProxied(t *testing.T, flags ...string) *proxied {
 	t.Helper()
 	p := &proxied{t: t}
 	listen, advertise := p.proxy(1)
-	first := harness.Start(t)
+	first := harness.Start(t, flags...)
 	tokens := []string{invite(t, first, "--listen", listen, "--advertise", advertise), invite(t, first)}
 	p.servers = map[uint64]*harness.Server{1: first}
 	for i, token := range tokens {
 		id := uint64(i + 2)
 		listen, advertise = p.proxy(id)
-		p.servers[id] = harness.Start(t, "--cluster-join", token, "--cluster-listen", listen, "--cluster-advertise", advertise)
+		joining := []string{"--cluster-join", token, "--cluster-listen", listen, "--cluster-advertise", advertise}
+		p.servers[id] = harness.Start(t, append(joining, flags...)...)
 	}
 	until(t, first, "healthy", healthy)
 	return p

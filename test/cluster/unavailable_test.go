@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -70,9 +71,13 @@ func TestWithoutAMajorityEveryProtocolSaysUnavailable(t *testing.T) {
 		"AMQP connection":  {dialAMQP("guest:guest", ""), forced},
 	})
 
+	eventually(t, "the node refuses clients", func() bool {
+		return strings.Contains(viaSQS("ListQueues", "{}")(t.Context(), last), "connect to another node")
+	})
 	until(t, last.Server, "unavailable", func(s *status) bool { return s.Health == "degraded" && s.Unavailable })
 	for command, want := range map[string]string{
-		"cluster status": ": unavailable\n", "health": "the cluster is unavailable", "produce events --timeout 2s": "the cluster is unavailable",
+		"cluster status": ": unavailable\n", "health": "the cluster is unavailable",
+		"produce events --timeout 2s": "a node refuses clients while it has no majority",
 	} {
 		if out, errs, _ := last.CLI("m\n", strings.Fields(command)...); !strings.Contains(out+errs, want) {
 			t.Errorf("%s says: %s%s", command, out, errs)
@@ -127,14 +132,19 @@ func TestACutBetweenTwoNodesIsAPause(t *testing.T) {
 	})
 }
 
-// expectUnavailable sends requests and checks their answers. It times out after 20 s, well
-// below the 30 s for which a command may wait for a reachable leader.
+// shed matches what a client reports when its node sheds or refuses it.
+var shed = regexp.MustCompile(`connect to another node|connection reset by peer|broken pipe|EOF|channel/connection is not open`)
+
+// expectUnavailable sends requests and checks their answers. The node may shed its clients at any
+// moment, except on the HTTP port. It times out after 20 s, well below the 30 s for which a
+// command may wait for a reachable leader.
 func expectUnavailable(t *testing.T, a *asker, requests map[string]expectation) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	for name, got := range askAll(ctx, a, requests) {
-		if !strings.Contains(got, requests[name].want) {
+		onHTTPPort := strings.HasPrefix(name, "/v1/") || name == "aliveness test"
+		if !strings.Contains(got, requests[name].want) && (onHTTPPort || !shed.MatchString(got)) {
 			t.Errorf("%s: want %s, got %s", name, requests[name].want, got)
 		}
 	}

@@ -93,6 +93,12 @@ func TestUnfitNodeShedsEveryProtocol(t *testing.T) {
 
 	n.Shedder().Resume()
 	n.idleClients()
+
+	n.Shedder().Shed(unfit)
+	n.Stop()
+	if err := n.StopError(); err != nil {
+		t.Error(err)
+	}
 }
 
 // idleClients returns a client of each protocol that has been served, and now sends nothing.
