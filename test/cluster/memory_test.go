@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -79,5 +81,48 @@ func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 	connect() // on a slow machine, the other consumers may all have been disconnected as stalled
 	for seen := map[string]bool{}; len(seen) < consumers; {
 		seen[next(t, arrived)] = true
+	}
+}
+
+// One node's memory alarm stops no publisher, not even its own. Once all nodes have one, publishers wait and
+// consumers stay.
+func TestOtherNodesTakeOverFromAMemoryAlarm(t *testing.T) {
+	t.Parallel()
+	servers := three(t, "--data-shards", "3")
+	until(t, servers[1], "led by all nodes", spread)
+	const queues = 6 // two in each shard
+	var deliveries []<-chan amqp.Delivery
+	for i := range queues {
+		deliveries = append(deliveries, consume(t, channelAt(t, servers[2]), "jobs-"+strconv.Itoa(i)))
+	}
+	raiseAlarm := func(id uint64) { command(t, servers[id], "", "config", "set", "memory.refuse-above", "1MiB") }
+	raiseAlarm(2)
+	eventually(t, "node 1 names the alarm", func() bool {
+		out, _, _ := servers[1].CLI("", "health")
+		return strings.Contains(out, "node 2 has a memory alarm")
+	})
+	for id, s := range servers {
+		publisher := channelAt(t, s)
+		for i := range queues {
+			sent := fmt.Sprintf("from node %d", id)
+			check(t, publisher.Publish("", "jobs-"+strconv.Itoa(i), false, false, amqp.Publishing{Body: []byte(sent)}))
+			if d := next(t, deliveries[i]); string(d.Body) != sent {
+				t.Fatalf("queue %d delivers %q, want %q", i, d.Body, sent)
+			}
+		}
+	}
+
+	raiseAlarm(1)
+	raiseAlarm(3)
+	for id, s := range servers {
+		eventually(t, fmt.Sprintf("node %d refuses messages", id), func() bool {
+			out, _, _ := s.CLI("", "health")
+			return strings.Contains(out, "messages are refused")
+		})
+	}
+	check(t, channelAt(t, servers[2]).Publish("", "jobs-0", false, false, amqp.Publishing{Body: []byte("held")}))
+	command(t, servers[3], "", "config", "set", "memory.refuse-above", "60%")
+	if d := next(t, deliveries[0]); string(d.Body) != "held" {
+		t.Errorf("the consumer gets %q", d.Body)
 	}
 }

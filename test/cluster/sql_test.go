@@ -230,7 +230,7 @@ func TestFlushNamesTheAlarmOfAnotherNode(t *testing.T) {
 			t.Fatal(errs)
 		}
 	}
-	limitMemory("1MiB")
+	limitMemory("0%") // with any other limit, the other nodes would take over
 	eventually(t, "node 2 has a memory alarm", func() bool {
 		_, _, code := servers[2].CLI("", "health")
 		return code != 0

@@ -90,8 +90,8 @@ func TestVerdicts(t *testing.T) {
 		},
 		{
 			"short contacts do not end an outage", 0, sheds,
-			"xx.xx.xx.xx.xx..............................x",
-			"............#################################",
+			"xx.xx.xx.xx.xx...............................",
+			".........###################################.",
 		},
 		{
 			"a flapping link must work for a while", 0, sheds,
