@@ -7,7 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // Shedder is the signal that a node is unfit to serve. From Shed until Resume, the connections of
@@ -167,7 +168,7 @@ func (g *Gate[C]) shed(nc net.Conn, why error) {
 		_ = nc.Close()
 		return
 	}
-	time.AfterFunc(shedTime, func() {
+	clock.System().AfterFunc(shedTime, func() {
 		Sever(nc)
 		entry.conn.Abort()
 	})

@@ -5,7 +5,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // EndKeepAlives makes an HTTP server close its connections after each response while the node sheds
@@ -57,7 +58,7 @@ func (p *Port) watchHTTP(parent context.Context, nc net.Conn) (_ context.Context
 	ctx, cancel := context.WithCancelCause(parent)
 	released := make(chan struct{})
 	severLater := func() {
-		time.AfterFunc(shedTime, func() {
+		clock.System().AfterFunc(shedTime, func() {
 			select {
 			case <-released:
 			default:

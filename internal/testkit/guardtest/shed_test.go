@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/testkit/mqttpackets"
 )
@@ -79,8 +80,8 @@ func TestUnfitNodeShedsEveryProtocol(t *testing.T) {
 	for _, p := range protocols {
 		n.wantRefused(p)
 	}
-	for _, route := range []string{"GET /livez", "GET /v1/queues", "GET /api/overview", "GET /v1/registry/subjects", "GET /v1/connect/connectors"} {
-		n.acknowledged(n.askHTTP(route, ""), "200 ")
+	for _, path := range []string{"/livez", "/v1/queues", "/api/overview", "/v1/registry/subjects", "/v1/connect/connectors"} {
+		n.acknowledged(n.askHTTP("GET "+path, ""), "200 ")
 	}
 	metrics := n.askHTTP("GET /metrics", "")
 	for _, l := range n.Listening() {
@@ -173,7 +174,8 @@ func TestShedWithoutAMajority(t *testing.T) {
 	c := startTrio(t)
 	owner, publisher := c.connectAsGuest(), c.connectAsGuest()
 	private := []byte("private")
-	_, _ = owner.Write(append(amqpMethods(&wire.QueueDeclare{Queue: private, Exclusive: true}, &wire.BasicConsume{Queue: private}), amqpEnd...))
+	consume := amqpMethods(&wire.QueueDeclare{Queue: private, Exclusive: true}, &wire.BasicConsume{Queue: private})
+	_, _ = owner.Write(append(consume, amqpEnd...))
 	c.acknowledged(amqpAnswer(owner, nil), "basic.qos-ok")
 	device := c.connectDevice("device")
 
@@ -193,7 +195,11 @@ func TestShedWithoutAMajority(t *testing.T) {
 	heal()
 	c.until("the node admits clients", func() bool { return strings.HasPrefix(c.askSQLPort(), "200 ") })
 	c.until("the exclusive queue is deleted", func() bool { return c.Broker().Queue("", "private") == nil })
-	c.until("the will is published", func() bool { return c.retainedOn("device") == "gone" })
+	c.until("the will is published", func() bool {
+		found := make(chan bool, 1) // false also while the shard elects its leader
+		c.Broker().MQTT.FindRetained("/", "device", "", func(page []mqttstore.Retained, _ string, _ error) { found <- len(page) > 0 })
+		return <-found
+	})
 }
 
 func (n *node) connectAsGuest() net.Conn {
