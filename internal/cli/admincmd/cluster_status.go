@@ -122,7 +122,11 @@ func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {
 		if n.SafeToStop != nil {
 			safe = cmp.Or(command.TextIf("yes", n.SafeToStop.Safe), "no")
 		}
-		t.Row(n.ID, n.Address, command.JoinNonEmpty(n.State, command.TextIf("retiring", n.Retiring)),
+		unfit := ""
+		if n.State == "alive" && len(n.Unfit) > 0 { // any other state is a reason itself
+			unfit = n.Unfit[0]
+		}
+		t.Row(n.ID, n.Address, command.JoinNonEmpty(n.State, unfit, command.TextIf("retiring", n.Retiring)),
 			n.Leads, keeps, n.Version, n.Rack, n.DiskText(), safe)
 	}
 	if err := t.Flush(); err != nil {
