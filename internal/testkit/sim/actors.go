@@ -23,6 +23,9 @@ func (w *world) makeActors() {
 	case w.o.MultiOnly:
 		w.makeQueueActors()
 		w.makeMultiClients().begin()
+	case w.o.Lasting > 0:
+		w.makeQueueActors()
+		w.writeTo("log")
 	default:
 		w.makeUsualActors()
 	}

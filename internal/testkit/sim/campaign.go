@@ -80,7 +80,7 @@ func (c Campaign) Run(seed uint64) (s Summary) {
 	cpu := cpuTime()
 	for _, nodes := range Sizes(c.Nodes) {
 		o := c.Derive(seed, nodes)
-		if c.Clusters && nodes == 1 && !o.Grows {
+		if (c.Clusters || o.Lasting > 0 && c.Nodes == 0) && nodes == 1 && !o.Grows { // a single node has no minority to keep sick
 			continue
 		}
 		r := Run(o)
@@ -240,6 +240,8 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		focus = Options.OnlyAccounting
 	} else if slices.Contains(multiBugs, b) {
 		focus = Options.OnlyMulti
+	} else if slices.Contains(livenessBugs, b) {
+		focus = Options.OnlyLiveness
 	} else if b == fault.AckPastGap || b == fault.DurableInFlight {
 		focus = func(o Options) Options { o.Overlap = true; return o }
 	}

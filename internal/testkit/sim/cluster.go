@@ -96,7 +96,7 @@ func (w *world) housekeeping() {
 	w.roster.audit()
 	w.cover.sawSize(len(w.nodes), w.o.Nodes)
 	for _, n := range w.members() {
-		if n.down || n.paused {
+		if n.down || n.paused || n.hung {
 			continue
 		}
 		n.store.LookAtDisk()
@@ -127,17 +127,9 @@ func (w *world) housekeeping() {
 func (w *world) heal() {
 	w.healed, w.loss = true, 0
 	clear(w.cut)
-	for _, n := range w.applicants {
-		n.cutOpening, n.disk.before = 0, nil
-	}
+	w.healApplicants()
 	for _, n := range w.members() {
-		n.slow, n.stalled, n.cutOpening, n.badOpening = 0, 0, 0, 0
-		n.disk.capacity, n.deafTo = 0, nil
-		n.disk.before = nil
-		n.free.Store(nil)
-		n.resume()
-		n.restart()
-		n.touch()
+		n.heal()
 	}
 	if w.o.Upgrades {
 		w.upgradeRest()
@@ -148,6 +140,24 @@ func (w *world) heal() {
 	if w.tiering != nil {
 		w.tiering.heal()
 	}
+}
+
+func (w *world) healApplicants() {
+	for _, n := range w.applicants {
+		n.cutOpening, n.disk.before = 0, nil
+	}
+}
+
+// heal ends the faults of a node's disk and process.
+func (n *node) heal() {
+	n.slow, n.stalled, n.cutOpening, n.badOpening = 0, 0, 0, 0
+	n.hung, n.lowOnMemory, n.keptDown = false, false, false
+	n.disk.capacity, n.deafTo = 0, nil
+	n.disk.before = nil
+	n.free.Store(nil)
+	n.resume()
+	n.restart()
+	n.touch()
 }
 
 // actor is a simulated client.

@@ -48,7 +48,7 @@ func (w *world) freezeConnectors() {
 		}
 		w.after(time.Second, func() {
 			w.cutOff(n, 11*time.Second)
-			n.paused = true
+			n.pause()
 		})
 		w.after(9*time.Second, func() {
 			c.source.restart() // frees the slot

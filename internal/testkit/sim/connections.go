@@ -20,6 +20,7 @@ type connection struct {
 	ends    [2]*process
 	session uint64
 	latest  time.Duration // when the latest message arrives
+	held    holdUp        // by lost packets
 	// x.lost is when the last session ended. x.forgotten is when a session last started after a
 	// gap of proxyTimeout or more.
 	lost, forgotten time.Duration
@@ -83,19 +84,24 @@ func (t *peers) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 		x.latest = dst.stalled + 1
 	}
 	session, sent := x.session, w.clock.Mono()
-	w.after(x.latest-sent, func() { x.arrive(session, sent, body) })
+	if bad := w.badLinksBetween(t.p.n, to); bad != nil {
+		bad.sendPacket(&x.held, sent, w.net)
+		x.latest = max(x.latest, x.held.until+bad.latency)
+		sent += bad.latency // the transport notices gaps, and not a steady delay
+	}
+	w.after(x.latest-w.clock.Mono(), func() { x.arrive(session, sent, body) })
 	return true
 }
 
 // Silent implements broker.Links.
-func (t *peers) Silent(node record.NodeID) bool {
+func (t *peers) Silent(node record.NodeID) bool { return t.SilentFor(node, stallTime) }
+
+// SilentFor implements membership.Peers.
+func (t *peers) SilentFor(node record.NodeID, d time.Duration) bool {
 	p := t.p
 	x := p.n.w.connections[[2]record.NodeID{node, p.n.id}]
-	return x == nil || x.session == 0 || x.broken()
+	return x == nil || x.session == 0 || x.broken() || x.quietFor() > d
 }
-
-// SilentFor implements membership.Peers. Connections have no heartbeats, so only a broken one is silent.
-func (t *peers) SilentFor(node record.NodeID, _ time.Duration) bool { return t.Silent(node) }
 
 // Interrupted implements broker.Links.
 func (t *peers) Interrupted() bool {
@@ -130,11 +136,12 @@ func (x *connection) reset(within time.Duration) {
 
 // broken reports whether the network or one of the ends is gone.
 func (x *connection) broken() bool {
-	return x.w.cut[[2]record.NodeID{x.from, x.to}] || x.ends[0].over() || x.ends[1].over()
+	return x.w.cut[[2]record.NodeID{x.from, x.to}] || x.ends[0].over() || x.ends[1].over() ||
+		x.w.isFrozenOut(x.ends[0].n, stallTime) || x.w.isFrozenOut(x.ends[1].n, stallTime)
 }
 
-// twoWayLinks reports whether the run has key locks or MQTT sessions, which rely on more of the real transport.
-func (o Options) twoWayLinks() bool { return o.Multi || o.MQTT }
+// twoWayLinks reports whether the run has key locks, MQTT sessions or lasting faults, which rely on more of the real transport.
+func (o Options) twoWayLinks() bool { return o.Multi || o.MQTT || o.Lasting > 0 }
 
 // tell notifies the sending node of a new session. A session of 0 means that the previous
 // session has ended. With Options.twoWayLinks both nodes are
@@ -160,10 +167,20 @@ func (p *process) tellLinked(node record.NodeID, session uint64) {
 }
 
 // resetBroken stands for the transport's heartbeats. Without it an idle connection to a dead node would last, and with it
-// that node's key locks.
+// that node's key locks. Under lasting faults a heartbeat can be held up, and a connection that stays quiet is reset too.
 func (w *world) resetBroken() {
 	for _, ends := range slices.SortedFunc(maps.Keys(w.connections), func(a, b [2]record.NodeID) int { return slices.Compare(a[:], b[:]) }) {
-		if x := w.connections[ends]; x.session != 0 && x.broken() {
+		x := w.connections[ends]
+		if x.session == 0 {
+			continue
+		}
+		if bad := w.badLinksBetween(x.dialer, x.to); bad != nil {
+			bad.sendPacket(&x.held, w.clock.Mono(), w.net)
+		}
+		if x.quietFor() > stallTime {
+			x.held, x.latest = holdUp{}, 0 // the next session does not wait for the lost packet
+			x.reset(time.Second)
+		} else if x.broken() {
 			x.reset(time.Second)
 		}
 	}

@@ -31,6 +31,8 @@ type Coverage struct {
 	Overwrites                       int // of a key of a Redis transaction that had begun and was in doubt
 	Fuzzed                           int // invalid commands from fuzzers
 	Faults, Crashes                  int
+	LastingFaults, Shed              int // drawn for sick nodes; connections of probes that such nodes closed
+	Served, ServedLate               int // operations of probes: all, and those that took over longWait
 	Elections                        int // terms with a leader or a candidate
 	Snapshots, Installs              int // snapshots fully sent, and installed
 	Checkpoints, Rewrites, Freed     int
@@ -175,7 +177,7 @@ func (c *Coverage) counters() []counter {
 		{"messages", &c.Messages, 0, 5000},
 		{"messages lost", &c.Lost, 0, 100},
 		{"forwarded", &c.Forwarded, 0, 100},
-	}, c.queueCounters(), c.tierCounters(), c.connectorCounters())
+	}, c.queueCounters(), c.tierCounters(), c.connectorCounters(), c.livenessCounters())
 }
 
 func (c *Coverage) queueCounters() []counter {
@@ -208,6 +210,15 @@ func (c *Coverage) connectorCounters() []counter {
 		{"slot readers evicted", &c.Evicted, 0, 0},
 		{"sink writes fenced", &c.FencedWrites, 0, 0},
 		{"sink files repeated", &c.FilesRepeated, 0, 0},
+	}
+}
+
+func (c *Coverage) livenessCounters() []counter {
+	return []counter{
+		{"lasting faults", &c.LastingFaults, 0, 0},
+		{"probes shed", &c.Shed, 0, 0},
+		{"probes served", &c.Served, 0, 0},
+		{"served after over 10 s", &c.ServedLate, 0, 0},
 	}
 }
 
@@ -246,6 +257,8 @@ func (c Coverage) Short(o Options) string {
 		return "no record of a connector was checked"
 	case o.MultiOnly && c.Multis == 0:
 		return "no Redis transaction was checked"
+	case o.Lasting > 0 && c.Served == 0:
+		return "no probe was served"
 	case o.MQTT && c.Wills == 0:
 		return "no will was published"
 	case !o.SQL && !o.MQTT && !o.Mirror && !o.Connect && !o.MultiOnly && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):

@@ -110,7 +110,13 @@ func (w *world) schedule() {
 
 // inject injects a fault, unless it would make the cluster unrecoverable.
 func (w *world) inject(f *plannedFault, n *node) bool {
-	until := func(undo func()) { w.after(f.lasts, undo) }
+	until := func(undo func()) {
+		w.after(f.lasts, func() {
+			if w.lasting == nil { // otherwise the fault has been healed, or is to last
+				undo()
+			}
+		})
+	}
 	if n.down && f.kind != lossy && f.kind != everybodyDown {
 		return false
 	}
@@ -133,7 +139,7 @@ func (w *world) inject(f *plannedFault, n *node) bool {
 			w.after(upTo(w.faults, f.lasts), o.restart)
 		}
 	case pause:
-		n.paused = true
+		n.pause()
 		until(n.resume)
 	case killed:
 		n.crash(n.disk.killed())
@@ -360,7 +366,7 @@ func (w *world) stall(f *plannedFault, n *node) {
 			return
 		}
 		w.note("node %d is paused", n.id)
-		n.paused = true
+		n.pause()
 		for g := range w.groupCount() {
 			l := w.leader(g)
 			i := slices.IndexFunc(w.nodes, func(o *node) bool { return o != n && o != l && w.roster.latest.Placement(g).Has(o.id) })

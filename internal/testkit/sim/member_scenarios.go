@@ -20,7 +20,7 @@ var memberBugs = map[fault.Bug]string{
 	fault.WelcomeRetired: "replaced-node", fault.FlappingLeader: "reattach",
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
 	fault.DropBeforePlaced: "lost-target", fault.DropOnReplay: "away-and-back", fault.SameRack: "repair", fault.ReuseRaftID: "away-and-back",
-	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade",
+	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "alarm-before-upgrade",
 	fault.RecoverKeepsNumbers: "recover-shard",
 }
 
@@ -155,4 +155,11 @@ func (w *world) upgradeSlowly() {
 		last.restart()
 	})
 	w.expect("the level has risen", func() bool { return w.cover.Upgrades == 1 && len(r.kept) > 0 })
+}
+
+// alarmBeforeUpgrade gives an upgraded node a memory alarm, which its reports must not mention to the old programs.
+func (w *world) alarmBeforeUpgrade() {
+	n := w.nodes[0]
+	w.after(2*time.Second, func() { w.upgrade(n) })
+	w.after(10*time.Second, func() { n.lowOnMemory = true })
 }

@@ -29,6 +29,10 @@ var Focuses = []Focus{
 	},
 	{"multi", "run only clients of Redis transactions, under frequent faults", Options.OnlyMulti, func(o Options) bool { return o.MultiOnly }},
 	{"mqtt", "run only MQTT devices that move between nodes", Options.OnlyMQTT, func(o Options) bool { return o.MQTT }},
+	{
+		"liveness", "heal only a majority, and demand that clients are served while the other nodes stay sick",
+		Options.OnlyLiveness, func(o Options) bool { return o.Lasting > 0 },
+	},
 }
 
 // focusFlag returns the flag that selects the run's focus, with a leading space, or "".

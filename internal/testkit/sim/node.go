@@ -30,7 +30,7 @@ import (
 
 // node is a machine: its disk outlives the processes that run on it.
 type node struct {
-	resumed time.Duration // when its latest pause ended
+	pausedAt, resumed time.Duration // when its latest pause began and ended
 
 	w  *world
 	id record.NodeID // 0 until the node has joined
@@ -88,6 +88,9 @@ type node struct {
 	stalled time.Duration
 	// deafTo lists the groups whose Raft messages do not reach the node.
 	deafTo []record.ShardID
+	// These are lasting faults. A hung disk completes no sync, and a node that is keptDown does not restart.
+	hung, lowOnMemory, keptDown bool
+	links                       *badLinks
 }
 
 // process is one run of the server on a node, from a start to a crash.
@@ -107,6 +110,8 @@ type process struct {
 	seen *memberstate.Snapshot
 	// viewed holds the highest high watermarks that the process has shown to a client.
 	viewed map[record.PartitionID]record.Offset
+	// serving is set once the process takes clients.
+	serving bool
 	// replaying holds the host back, as if it took a while to apply the log after the checkpoint.
 	replaying bool
 	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
@@ -237,6 +242,9 @@ func (n *node) handleFailure() {
 		n.w.turnedAway(n, p.failed)
 	case !n.mayFail:
 		n.w.fail("node %d failed without a reason: %v", n.id, p.failed)
+	case n.hung: // a process cannot exit while a thread waits for the disk, so its connections stay open
+		n.w.note("node %d cannot exit: %v", n.id, p.failed)
+		n.pause()
 	default:
 		n.w.note("node %d has failed: %v", n.id, p.failed)
 		n.crash(n.disk.crash(n.w.disks.Uint64(), n.w.o.Survival))
@@ -255,12 +263,19 @@ func (p *process) flushLater() {
 		return
 	}
 	p.flushing = true
-	p.later(upTo(p.n.w.disks, p.n.w.o.SyncTime)+p.n.slow, func() {
-		p.flushing = false
-		if p.store.Flush() {
-			p.flushLater()
-		}
-	})
+	p.later(upTo(p.n.w.disks, p.n.w.o.SyncTime)+p.n.slow, p.flush)
+}
+
+// flush runs a group commit as soon as the disk does not hang.
+func (p *process) flush() {
+	if p.n.hung {
+		p.later(time.Second, p.flush)
+		return
+	}
+	p.flushing = false
+	if p.store.Flush() {
+		p.flushLater()
+	}
 }
 
 // later runs f after d, unless the process has ended. A paused process runs it on resuming.
@@ -346,7 +361,7 @@ func (n *node) powerOff() {
 }
 
 func (n *node) restart() {
-	if !n.down || n.lost != "" {
+	if !n.down || n.lost != "" || n.keptDown {
 		return
 	}
 	err := n.start()
@@ -368,6 +383,21 @@ func (n *node) restart() {
 	default:
 		n.w.fail("%v", err)
 	}
+}
+
+// pause freezes the node's process.
+func (n *node) pause() {
+	if !n.paused {
+		n.paused, n.pausedAt = true, n.w.clock.Mono()
+	}
+}
+
+// pausedFor returns how long the node has been paused, 0 if it is not.
+func (n *node) pausedFor() time.Duration {
+	if !n.paused {
+		return 0
+	}
+	return n.w.clock.Mono() - n.pausedAt
 }
 
 // resume resumes a paused node.

@@ -24,6 +24,8 @@ type Options struct {
 	// Safety is the virtual duration of the phase with faults. Liveness is how long the healed
 	// cluster may take to answer all requests and converge.
 	Safety, Liveness time.Duration
+	// Lasting is the virtual duration of the lasting faults between those two phases, 0 for none; see OnlyLiveness.
+	Lasting time.Duration
 	// Drop lists the faults of the plan, by number, that are left out; Mute
 	// leaves out all of them.
 	Drop []int
@@ -178,6 +180,9 @@ func (o Options) String() string {
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
 	if o.scales() {
 		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v load=%v", o.Start, o.Racks, o.RepairAfter, o.Manual, o.load.Window)
+	}
+	if o.Lasting > 0 {
+		text += fmt.Sprintf(" lasting=%v", o.Lasting)
 	}
 	if o.Multi {
 		text += " multi=true"

@@ -186,7 +186,7 @@ func (t *peers) Send(to record.NodeID, m replica.Message) {
 		}
 		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)
 	}
-	if !t.greet(to) {
+	if !t.greet(to) || w.isFrozenOut(w.node(to), silenceTime) {
 		w.cover.Lost++
 		return
 	}
@@ -204,6 +204,13 @@ func (t *peers) Send(to record.NodeID, m replica.Message) {
 		delay := upTo(w.net, w.o.NetDelay)
 		if !w.healed && w.net.Float64() < lateFraction {
 			delay = upTo(w.net, maxLateness)
+		}
+		if bad := w.badLinksBetween(n, to); bad != nil {
+			extra, fits := bad.raftDelay(n, to, &m)
+			if !fits {
+				continue
+			}
+			delay += extra
 		}
 		restores := w.restores
 		w.after(delay, func() {

@@ -2,11 +2,13 @@ package sim
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/replica"
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -111,11 +113,15 @@ func (p *process) checkOldCommands(level uint32, data []byte) {
 // checkOldMessage is checkOldLevel for a message outside Raft. A call to a new service passes,
 // because an old program answers it with an empty reply.
 func (p *process) checkOldMessage(message []byte) {
-	const query, numbersToKind = 24, 4 // see docs/format/queries.md
+	const report, query, numbersToKind = 8, 24, 4 // see member.md and queries.md in docs/format
 	switch level, old := p.oldLevel(); {
 	case !old:
 	case !slices.Contains(released.messages, message[0]):
 		p.n.w.fail("node %d sends a message of kind %d at level %d", p.n.id, message[0], level)
+	case message[0] == report:
+		if err := readReleasedReport(message[1:]); err != nil {
+			p.n.w.fail("node %d sends a status report at level %d that the previous release refuses: %v", p.n.id, level, err)
+		}
 	case message[0] == query:
 		kind, size := uint64(0), 1
 		for range numbersToKind {
@@ -126,4 +132,43 @@ func (p *process) checkOldMessage(message []byte) {
 			p.n.w.fail("node %d sends a query of kind %d at level %d", p.n.id, kind, level)
 		}
 	}
+}
+
+// readReleasedReport reads the fields of the previous release's status report, which allows no others.
+// Flags and signed numbers can be skipped as uvarints.
+func readReleasedReport(body []byte) error {
+	r := codec.NewReader(body)
+	numbers := func(count int) {
+		for range count {
+			r.Uvarint(math.MaxUint64)
+		}
+	}
+	list := func(element func()) {
+		for range r.Count(math.MaxInt32, 1) {
+			element()
+		}
+	}
+	listsOfIDs := func(count int) {
+		for range count {
+			list(func() { numbers(1) })
+		}
+	}
+	r.Bytes(math.MaxInt32) // the version
+	numbers(10 + 4 + 4)    // flags, levels, and times and sizes
+	listsOfIDs(4)          // three of peers, and the unreadable shards
+	list(func() {          // nodes across a split
+		numbers(1)
+		r.Bytes(math.MaxInt32)
+	})
+	list(func() { numbers(2) }) // shards that move to the node
+	list(func() {               // groups that it leads
+		numbers(6)
+		listsOfIDs(3)
+	})
+	numbers(3)    // starved, slow, and the write time
+	list(func() { // loads
+		numbers(5)
+		list(func() { numbers(2) })
+	})
+	return r.Close()
 }

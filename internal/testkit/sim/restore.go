@@ -58,7 +58,7 @@ func (w *world) restoreBehindFrozen() {
 		w.writeToBeLost()
 	})
 	w.after(9*time.Second, func() {
-		frozen.paused = true
+		frozen.pause()
 		restored.crash(old)
 		w.forgetAcknowledgements()
 		restored.restart()

@@ -86,6 +86,7 @@ var scenarios = []scenario{
 	{"stale-placement", changingMembers, (*world).leadWithStalePlacement},
 	{"interrupted-founding", func(o *Options) { changingMembers(o); o.Nodes = 1 }, (*world).interruptFounding},
 	{"slow-upgrade", oldPrograms, (*world).upgradeSlowly},
+	{"alarm-before-upgrade", func(o *Options) { oldPrograms(o); o.Safety = 15 * time.Second }, (*world).alarmBeforeUpgrade},
 	{"grow-and-shrink", sized(3, 0, 25*time.Second), (*world).growAndShrink},
 	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
 	{"lone-topic", growingToSix, (*world).spreadLoneTopic},
@@ -376,7 +377,7 @@ func (w *world) splitConfirmation() {
 		}, func() {})
 	})
 	w.after(13200*time.Millisecond, func() { deafen(nil, []record.ShardID{record.MetadataShard, 2}) })
-	w.after(13700*time.Millisecond, func() { first.paused = true })
+	w.after(13700*time.Millisecond, first.pause)
 	w.after(14*time.Second, func() { deafen([]record.ShardID{1}, []record.ShardID{1}) })
 	w.after(20*time.Second, first.resume)
 	w.after(22*time.Second, func() { w.transfer(first.id) })

@@ -141,7 +141,7 @@ func (w *world) registerSchemas() {
 	r.begin()
 	w.every(12*time.Second, func() {
 		if n := w.leader(record.MetadataShard); n != nil && !w.healed {
-			n.paused = true
+			n.pause()
 			w.after(6*time.Second, n.resume)
 		}
 	})

@@ -133,6 +133,23 @@ func TestMultiSeeds(t *testing.T) {
 	}
 }
 
+// TestLivenessSeeds demands that clients are served while a fault lasts. Each run must be repeatable.
+func TestLivenessSeeds(t *testing.T) {
+	for seed := *from; seed < *from+*seeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			o := Derive(seed, 3).OnlyLiveness()
+			r := Run(o)
+			r.compare(o, Run(o))
+			if r.Failure != nil {
+				t.Fatal(r.Failure)
+			}
+			if r.Coverage.Served == 0 {
+				t.Errorf("no probe was served: %v", r.Coverage)
+			}
+		})
+	}
+}
+
 // TestTierSeeds runs the usual clients with object storage, and restores some of the cuts.
 func TestTierSeeds(t *testing.T) {
 	for _, nodes := range Sizes(0) {

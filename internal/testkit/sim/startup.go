@@ -145,7 +145,7 @@ func (p *process) open() error {
 	bo := broker.Options{
 		Node: n.id, Store: p.store, Host: p.host, Clock: p.parkingClock(), Rand: n.w.seeded(), Logger: p.logger,
 		Shards: o.Shards, Level: p.level, Joins: p.folder.Shards, Gateway: p.folder.Gateway, Sparse: p.folder.Sparse,
-		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
+		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues}, Memory: n.memory,
 	}
 	bo.Trash.Retention = new(trashRetention)
 	p.useBucket(&bo)
@@ -213,7 +213,7 @@ func (p *process) serve() {
 	if p.n.w.o.MQTT {
 		p.broker.MQTT.PublishWillsWith(p.publishWill)
 	}
-	p.n.listened = true
+	p.serving, p.n.listened = true, true
 }
 
 // listener stands for a bound address. No connection goes through it.

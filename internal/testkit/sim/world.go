@@ -69,7 +69,8 @@ type world struct {
 	variant   variant
 	plan      []plannedFault
 	healAt    time.Duration
-	healed    bool // the faults have ended
+	healed    bool          // the random faults have ended
+	lasting   *lastingPhase // nil except during the lasting faults
 	loss      float64
 	disturbed time.Duration // end of the current disturbance; see disturb
 	failure   error
@@ -193,9 +194,12 @@ func (w *world) guarded() (err error) {
 	return w.phases()
 }
 
-// phases runs the fault phase, the healing phase and the final checks.
+// phases runs the random faults, the lasting ones if the run has any, the healing phase and the final checks.
 func (w *world) phases() error {
 	w.until(w.healAt)
+	if w.failure == nil && w.o.Lasting > 0 {
+		w.runLastingPhase()
+	}
 	if w.failure != nil {
 		return w.failure
 	}
