@@ -74,7 +74,7 @@ func (t *peers) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 		return false
 	}
 	w, x := t.p.n.w, t.p.connect(to)
-	if x.session == 0 {
+	if x.session == 0 || w.lasting != nil && x.back() == nil { // as in the real transport, a link that is half down carries nothing
 		return false
 	}
 	t.p.checkOldMessage(body)
@@ -149,8 +149,7 @@ func (o Options) twoWayLinks() bool { return o.Multi || o.MQTT || o.Lasting > 0 
 func (x *connection) tell(session uint64) {
 	x.w.disturb(0)
 	if x.w.o.twoWayLinks() {
-		back := x.w.connections[[2]record.NodeID{x.to, x.from}]
-		if session == 0 || back == nil || back.session == 0 || back.ends != [2]*process{x.ends[1], x.ends[0]} {
+		if back := x.back(); session == 0 || back == nil {
 			x.ends[1].tellLinked(x.from, 0)
 			session = 0
 		} else {
@@ -158,6 +157,15 @@ func (x *connection) tell(session uint64) {
 		}
 	}
 	x.ends[0].tellLinked(x.to, session)
+}
+
+// back returns the connection between the same processes in the other direction, nil if there is none.
+func (x *connection) back() *connection {
+	back := x.w.connections[[2]record.NodeID{x.to, x.from}]
+	if back == nil || back.session == 0 || back.ends != [2]*process{x.ends[1], x.ends[0]} {
+		return nil
+	}
+	return back
 }
 
 func (p *process) tellLinked(node record.NodeID, session uint64) {

@@ -38,6 +38,7 @@ var livenessBugs = []fault.Bug{fault.ContactResetsWindow, fault.MemoryKeepsLeade
 func (o Options) OnlyLiveness() Options {
 	o.Safety, o.Lasting, o.Pace = 30*time.Second, 5*time.Minute, time.Second
 	o.FaultEvery = min(o.FaultEvery, 8*time.Second)
+	o.Liveness = 3 * time.Minute // a node that has relapsed often waits for over a minute before it leads again
 	o.Queues, o.Putters, o.Multi, o.Jobs, o.Connectors = 0, 0, false, false, false
 	o.Grows, o.UnequalDisks, o.load = false, false, membership.LoadRules{}
 	o.Level, o.Upgrades = memberstate.HighestLevel, false // before that level, nodes cannot report all of their troubles
