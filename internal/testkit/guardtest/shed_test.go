@@ -167,16 +167,12 @@ func (n *node) wantRefused(p *protocol) {
 	}
 }
 
-// TestShedWithoutAMajority cuts the nodes from each other. Their clients must hear the goodbye although nothing can
-// be released, and after the cut their exclusive queues and wills must end as after any lost connection.
+// TestShedWithoutAMajority cuts the nodes from each other. Their clients must be shed, and after the cut
+// their exclusive queues and wills must end as after any lost connection.
 func TestShedWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	c := startTrio(t)
-	owner, publisher := c.connectAsGuest(), c.connectAsGuest()
-	private := []byte("private")
-	consume := amqpMethods(&wire.QueueDeclare{Queue: private, Exclusive: true}, &wire.BasicConsume{Queue: private})
-	_, _ = owner.Write(append(consume, amqpEnd...))
-	c.acknowledged(amqpAnswer(owner, nil), "basic.qos-ok")
+	owner, publisher := c.consumeExclusiveQueue("private"), c.connectAsGuest()
 	device := c.connectDevice("device")
 
 	heal := sync.OnceFunc(c.network.Unlock)
@@ -200,6 +196,27 @@ func TestShedWithoutAMajority(t *testing.T) {
 		c.Broker().MQTT.FindRetained("/", "device", "", func(page []mqttstore.Retained, _ string, _ error) { found <- len(page) > 0 })
 		return <-found
 	})
+}
+
+// Until a node knows that it is cut off, deleting an exclusive queue hangs, as it does on a hung disk.
+func TestGoodbyeDoesNotWaitForTheBroker(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t)
+	owner := c.consumeExclusiveQueue("private")
+	c.network.Lock()
+	defer c.network.Unlock()
+	c.Shedder().Shed(unfit)
+	if got := c.readToTheEnd(owner); !strings.Contains(got, "CONNECTION_FORCED - "+unfit) {
+		t.Errorf("the client gets %q", got)
+	}
+}
+
+func (n *node) consumeExclusiveQueue(name string) net.Conn {
+	c := n.connectAsGuest()
+	consume := amqpMethods(&wire.QueueDeclare{Queue: []byte(name), Exclusive: true}, &wire.BasicConsume{Queue: []byte(name)})
+	_, _ = c.Write(append(consume, amqpEnd...))
+	n.acknowledged(amqpAnswer(c, nil), "basic.qos-ok")
+	return c
 }
 
 func (n *node) connectAsGuest() net.Conn {
