@@ -72,7 +72,9 @@ type Group struct {
 
 	leading
 	handing *handOver
-	pause   pause
+	// commitDelay is the value of CommitDelay, in ticks.
+	commitDelay atomic.Int64
+	pause       pause
 	// restTicks is the number of ticks before this member may campaign again (see abdicate).
 	restTicks int
 	peerTicks int // ticks until Status.Peers is refreshed
@@ -265,6 +267,7 @@ func (g *Group) tick() {
 		g.restTicks = max(g.restTicks-1, 0)
 		g.tickHandOver()
 		g.tickFlying()
+		g.tickCommitDelay()
 		g.leaveJoint()
 		g.sealChange()
 		g.tickReads()

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -119,6 +120,31 @@ func (h *handOver) successorOf(err error) error {
 		return NotLeaderError{h.to.Node()}
 	}
 	return err
+}
+
+// CommitDelay returns for how long this leader's oldest entry has waited to be committed and applied, in
+// steps of 100 ms. It is 0 on a follower. Any goroutine may call it.
+func (g *Group) CommitDelay() time.Duration {
+	return time.Duration(g.commitDelay.Load()) * tickInterval
+}
+
+func (g *Group) tickCommitDelay() {
+	oldest := 0
+	for _, b := range g.inFlight {
+		b.ticks++
+		oldest = max(oldest, b.ticks)
+	}
+	g.commitDelay.Store(int64(oldest))
+}
+
+// Abdicate makes a leader step down at once, so that the other voters elect one of them. Unlike HandOver it
+// needs no voter to receive the entries in flight, whose outcome is therefore unknown. Any goroutine may call it.
+func (g *Group) Abdicate() {
+	g.loop.call(g, func() {
+		if g.isLeader && !g.stopped && g.commitDelay.Swap(0) > 0 {
+			g.abdicate()
+		}
+	})
 }
 
 // abdicate steps down when nothing commits although a majority responds, because another member

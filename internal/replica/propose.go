@@ -69,6 +69,7 @@ type batch struct {
 	size      int  // encoded size of the entry
 	answered  bool // its proposals were answered with ErrUnknown
 	written   bool // the entry was written and applied
+	ticks     int  // ticks since it was proposed
 
 	// Used only while Raft is bypassed.
 	index record.Index
@@ -304,6 +305,7 @@ func (g *Group) proposeBatch(b *batch) bool {
 		return false
 	}
 	b.size = store.Spliced(body, b.splices)
+	b.ticks = 0
 	g.inFlight = append(g.inFlight, b)
 	g.flying += b.size
 	g.tickDue = false

@@ -1,12 +1,10 @@
 package fitness
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
-	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // contact is the evidence on a node's links to the majority. It is about links and not about commits, so an
@@ -80,20 +78,4 @@ func (c *contact) lacked(now time.Time) (total time.Duration) {
 // is no time at all. A flapping link must not attract clients only to shed them again.
 func (c *contact) requiredCalm() time.Duration {
 	return min(time.Duration(len(c.outages)-1)*calmPerOutage, longestCalm)
-}
-
-// gaps holds since when each missed peer has been missed. Each has its own time: among many peers, brief
-// gaps overlap, and together they must not look like one long gap.
-type gaps map[record.NodeID]time.Time
-
-// update notes which peers are missed now, and returns the longest of their gaps.
-func (g gaps) update(missed []record.NodeID, now time.Time) (longest time.Duration) {
-	maps.DeleteFunc(g, func(id record.NodeID, _ time.Time) bool { return !slices.Contains(missed, id) })
-	for _, id := range missed {
-		if _, ok := g[id]; !ok {
-			g[id] = now
-		}
-		longest = max(longest, now.Sub(g[id]))
-	}
-	return longest
 }

@@ -28,6 +28,14 @@ const (
 	pauseAfter = time.Second
 	pauseGrace = 2 * time.Second
 
+	// A node reports a commit that has been pending for delayedAfter. After CommitLimit it gives up leadership,
+	// unless another node reports one too.
+	delayedAfter = time.Second
+	CommitLimit  = 5 * time.Second
+	// leftBehindAfter is how long a node may be out of sync before it sheds its clients. It takes 4 to 5 s of lag
+	// to be out of sync.
+	leftBehindAfter = 8 * time.Second
+
 	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than SlowWrite,
 	// and SlowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
 	writeWindow       = 30 * time.Second
@@ -42,9 +50,13 @@ const (
 	leastLoopExit = 10 * time.Second
 )
 
-// These are the waits before a node leads again: after any trouble, a memory alarm, and a slow disk.
+// These are the waits before a node leads again: after any trouble, a memory alarm, a poor link, and a slow disk.
 var (
 	settling = waits{10 * time.Second, 80 * time.Second}
 	alarmed  = waits{30 * time.Second, 30 * time.Minute}
+	linked   = waits{30 * time.Second, 30 * time.Minute}
 	slowed   = waits{time.Minute, 30 * time.Minute}
 )
+
+// caughtUp is the wait before a node that was left behind admits clients again.
+var caughtUp = waits{2 * time.Second, 30 * time.Second}

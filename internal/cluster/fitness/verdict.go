@@ -39,9 +39,21 @@ const (
 	NoMajority
 	// HungDisk means that the disk has completed no write for too long, while another node's disk works.
 	HungDisk
+	// Delayed means that a commit of a shard that the node leads has been pending for a second.
+	Delayed
+	// PoorLink means that the node's commits take far longer than the other nodes', or that it keeps missing
+	// different peers.
+	PoorLink
+	// Lagging means that a replica which the node's clients use is not in sync, and LeftBehind that this has
+	// lasted too long while the other nodes keep up.
+	Lagging
+	LeftBehind
 	// CrashLoop means that the node's last processes have all crashed soon after their start.
 	CrashLoop
 )
+
+// sheds has the reasons for which a node is unfit to serve.
+const sheds = NoMajority | HungDisk | LeftBehind
 
 // Has reports whether the verdict has any of the given reasons.
 func (v Verdict) Has(reasons Verdict) bool { return v&reasons != 0 }
@@ -62,7 +74,7 @@ func (v Verdict) Rank() int {
 		return 0
 	case v.Has(MemoryAlarm | RecentAlarm): // equal, so that an alarm which follows the load does not move it back
 		return 1
-	case v.Has(Starting | Filling | Flapping | NoMajority | CrashLoop):
+	case v.Has(Starting | Filling | Flapping | PoorLink | NoMajority | LeftBehind | CrashLoop):
 		return 2
 	case v.Has(PartialCut | NoBucket | SlowDisk):
 		return 3
@@ -87,13 +99,13 @@ func (v Verdict) Forwards(peers []Peer) bool {
 }
 
 // Serves reports whether the node may keep its clients. Otherwise it sheds them, and refuses new ones.
-func (v Verdict) Serves() bool { return !v.Has(NoMajority | HungDisk) }
+func (v Verdict) Serves() bool { return !v.Has(sheds) }
 
 // Reads reports whether consumers may fetch from the node's replicas instead of the leaders'.
 func (v Verdict) Reads() bool { return v.Rank() > 0 && v.Unready() == 0 && !v.Has(Starting|Starved) }
 
 // Unready returns the reasons for which no new client should be sent to the node.
-func (v Verdict) Unready() Verdict { return v & (NoMajority | HungDisk | Filling | Flapping) }
+func (v Verdict) Unready() Verdict { return v & (sheds | Filling | Flapping) }
 
 // reasons describes the reasons that an operator should see, the gravest first.
 var reasons = [...]struct {
@@ -102,6 +114,7 @@ var reasons = [...]struct {
 }{
 	{HungDisk, "hung-disk", "a hung disk"},
 	{NoMajority, "no-majority", "no steady contact with a majority of its cluster"},
+	{LeftBehind, "left-behind", "fallen behind the other nodes"},
 	{Flapping, "flapping", "an unsteady link to the other nodes"},
 	{CrashLoop, "crash-loop", "crashed repeatedly"},
 	{Filling, "filling", "not copied the replicas of the node that it replaces yet"},
@@ -110,6 +123,7 @@ var reasons = [...]struct {
 	{StalledDisk, "stalled-disk", "a stalled disk"},
 	{Unreadable, "unreadable", "records that it cannot read"},
 	{RecentAlarm, "recent-alarm", "had a memory alarm lately"},
+	{PoorLink, "poor-link", "a slow or lossy link to the other nodes"},
 	{SlowDisk, "slow-disk", "a slow disk"},
 	{PartialCut, "partial-cut", "no contact with a node that others reach"},
 	{NoBucket, "no-bucket", "no access to the bucket"},

@@ -22,6 +22,8 @@ type Sample struct {
 	// Stalled is how long the disk has completed no pending write. WriteTime is the mean time of the writes of
 	// the last second; it is set in at most one sample of each second.
 	Stalled, WriteTime time.Duration
+	// CommitDelay is the age of the oldest pending commit among the groups that the node leads.
+	CommitDelay time.Duration
 	// Peers are the other nodes with data that the node hears.
 	Peers []Peer
 }
@@ -37,29 +39,29 @@ func (p Peer) takesClients() bool { return p.Verdict.Serves() && !p.Verdict.Has(
 // Window is a node's recent evidence about itself.
 type Window struct {
 	contact contact
-	missing gaps
+	link    link
 	disk    disk
 	// alarm follows a memory alarm, and trouble any reason that has cost the node its shards.
 	alarm, trouble probation
 }
 
 // NewWindow returns a window without evidence.
-func NewWindow() *Window { return &Window{missing: gaps{}} }
+func NewWindow() *Window { return &Window{link: link{missing: gaps{}}} }
 
 // Judge adds a sample and returns the verdict. It needs several samples a second, in the order of their times.
 func (w *Window) Judge(s *Sample) Verdict {
-	v := s.Facts | w.contact.judge(s) | w.disk.judge(s) | PartialCut.If(w.missing.update(s.Missed, s.At) >= partialAfter)
+	v := s.Facts | w.contact.judge(s) | w.link.judge(s) | w.disk.judge(s)
 	if fault.On(fault.MemoryKeepsLeaders) {
 		v &^= MemoryAlarm
 	}
 	if v.Has(MemoryAlarm) {
 		w.alarm.note(alarmed, s.At)
 	}
-	if v.Has(Unsettled | FullDisk | PartialCut | Unreadable | StalledDisk | NoMajority) {
+	if v.Has(Unsettled | FullDisk | PartialCut | Unreadable | StalledDisk | sheds) {
 		w.trouble.note(settling, s.At)
 	}
 	v |= RecentAlarm.If(w.alarm.lasts(s.At))
-	return v | Unsettled.If(w.trouble.lasts(s.At) || v.Has(RecentAlarm|Flapping))
+	return v | Unsettled.If(w.trouble.lasts(s.At) || v.Has(RecentAlarm|Flapping|PoorLink))
 }
 
 // WriteTime returns the typical time of a write to the node's disk, 0 if there were too few.

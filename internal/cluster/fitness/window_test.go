@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // node feeds a Window with four samples a second.
@@ -13,7 +15,8 @@ type node struct {
 	peer   Peer
 	// votersUp is since when the other voters have been running.
 	votersUp time.Time
-	stalled  time.Duration
+	// pending is the age of the write or commit that does not complete.
+	pending time.Duration
 }
 
 func newNode() *node {
@@ -27,6 +30,7 @@ func newNode() *node {
 //
 //	.  all is well          x  no majority           d  the other voters are down    s  starting, without a majority
 //	m  a memory alarm       h  the disk hangs        p  the process is paused
+//	l  a replica lags       c  a commit is pending   2, 3  it misses that peer, which others reach
 //
 // It returns a character for each second, which is "#" if any of its verdicts had one of the given reasons.
 func (n *node) run(script string, reasons Verdict) string {
@@ -45,10 +49,18 @@ func (n *node) run(script string, reasons Verdict) string {
 }
 
 func (n *node) sample(c rune) *Sample {
-	s := &Sample{At: n.now, Facts: MemoryAlarm.If(c == 'm') | Starting.If(c == 's'), Majority: !strings.ContainsRune("xds", c)}
-	n.stalled += time.Second / 4
-	if c != 'h' {
-		n.stalled = 0
+	s := &Sample{At: n.now, Majority: !strings.ContainsRune("xds", c)}
+	s.Facts = MemoryAlarm.If(c == 'm') | Lagging.If(c == 'l') | Starting.If(c == 's')
+	n.pending += time.Second / 4
+	switch c {
+	case 'h':
+		s.Stalled = n.pending
+	case 'c':
+		s.CommitDelay = n.pending
+	case '2', '3':
+		s.Missed = []record.NodeID{record.NodeID(c - '0')}
+	default:
+		n.pending = 0
 	}
 	if c == 'd' {
 		n.votersUp = n.now
@@ -56,12 +68,10 @@ func (n *node) sample(c rune) *Sample {
 	if s.Majority {
 		s.Peers, s.YoungestVoter = []Peer{n.peer}, n.now.Sub(n.votersUp)
 	}
-	s.Stalled = n.stalled
 	return s
 }
 
 func TestVerdicts(t *testing.T) {
-	const sheds = NoMajority | HungDisk
 	for _, c := range []struct {
 		name         string
 		peer         Verdict
@@ -122,6 +132,36 @@ func TestVerdicts(t *testing.T) {
 			"unless all disks hang", StalledDisk, sheds,
 			"hhhhhhhhhh..",
 			"............",
+		},
+		{
+			"a node that alone lags sheds", 0, sheds,
+			"llllll.llllllllllll....",
+			"...............######..",
+		},
+		{
+			"but not if the cluster is overloaded", Lagging, sheds,
+			"llllllllllll..",
+			"..............",
+		},
+		{
+			"commits that alone are slow show a poor link", 0, PoorLink,
+			"cccc.cccccc.....",
+			".........#######",
+		},
+		{
+			"but not if those of another node are slow too", Delayed, PoorLink,
+			"cccccccc..",
+			"..........",
+		},
+		{
+			"so do repeated gaps to different peers", 0, PoorLink,
+			"22..22..33..",
+			".........###",
+		},
+		{
+			"but not to one peer, which may be to blame", 0, PoorLink,
+			"22..22..22..22..",
+			"................",
 		},
 		{
 			"each relapse doubles the wait before the node leads again", 0, Unsettled,

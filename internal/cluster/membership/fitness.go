@@ -91,6 +91,9 @@ func (m *Manager) sample(s *member.Snapshot, reaches []record.NodeID) fitness.Sa
 	self := m.broker.NodeID()
 	sample := fitness.Sample{At: m.env.Now(), Facts: m.ownFacts(s), Missed: m.missedPeers(s, reaches), Stalled: m.host.Stalled()}
 	m.own.unsettle = false
+	if s.Has(member.FitnessReports) { // this evidence counts only in comparison with the other nodes'
+		m.addPace(&sample)
+	}
 	if m.env.since(m.own.timedAt).Abs() >= reportEvery && !s.IsGateway(self) {
 		sample.WriteTime, m.own.timedAt = m.host.TakeWriteTime(), sample.At
 	}
@@ -115,6 +118,18 @@ func (m *Manager) sample(s *member.Snapshot, reaches []record.NodeID) fitness.Sa
 	}
 	sample.Majority = inContact > len(voters)/2
 	return sample
+}
+
+// addPace adds how well the node's groups keep up.
+func (m *Manager) addPace(sample *fitness.Sample) {
+	lags := m.metadata.CutOff()
+	for _, id := range m.groups() {
+		if g := m.host.Group(id); g != nil && !m.broker.Remote(id) && !g.Starved() {
+			lags = lags || !g.IsLeader() && m.reports.lags(id, m.broker.NodeID())
+			sample.CommitDelay = max(sample.CommitDelay, g.CommitDelay())
+		}
+	}
+	sample.Facts |= fitness.Lagging.If(lags)
 }
 
 // ownFacts returns the reasons that need no history.
@@ -155,7 +170,7 @@ func onlyLoopback(n *member.Node) bool {
 // missedPeers returns the peers that this node does not reach, although a node that could lead in its
 // place does. In a larger cluster those are only the voters of this node's groups, so
 // a node that has lost most of its connections does not unsettle all leaders. Neither does a node
-// whose own link is known to be flapping.
+// whose own link is known to be at fault.
 func (m *Manager) missedPeers(s *member.Snapshot, reaches []record.NodeID) []record.NodeID {
 	if len(reaches) == len(m.peerIDs) {
 		return nil
@@ -178,7 +193,7 @@ func (m *Manager) missedPeers(s *member.Snapshot, reaches []record.NodeID) []rec
 	}
 	return slices.DeleteFunc(slices.Clone(m.peerIDs), func(id record.NodeID) bool {
 		return own.reaches(id) || !slices.ContainsFunc(witnesses, func(r *report) bool { return r.reaches(id) }) ||
-			m.reports.recurring(id).Has(fitness.Flapping)
+			m.reports.recurring(id).Has(fitness.Flapping|fitness.PoorLink)
 	})
 }
 

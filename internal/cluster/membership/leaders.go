@@ -85,7 +85,11 @@ func (m *Manager) lead(s *member.Snapshot) {
 		if m.yields(s, id) {
 			verdict = fitness.Draining
 		}
-		if to := successor(verdict, others, preferred); to != 0 {
+		switch to := successor(verdict, others, preferred); {
+		case to == 0:
+		case verdict.Has(fitness.PoorLink) && g.CommitDelay() >= fitness.CommitLimit: // a transfer would wait for these commits
+			g.Abdicate()
+		default:
 			m.handOver(id, to)
 		}
 	}

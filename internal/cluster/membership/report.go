@@ -131,7 +131,7 @@ func (r *reports) recurring(id record.NodeID) fitness.Verdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p := r.past[id]; p != nil && r.env.since(p.latest.at) < recurringFor {
-		return p.latest.Verdict & (fitness.Flapping | fitness.CrashLoop)
+		return p.latest.Verdict & (fitness.Flapping | fitness.PoorLink | fitness.CrashLoop)
 	}
 	return 0
 }

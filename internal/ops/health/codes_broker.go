@@ -20,7 +20,8 @@ const (
 	ClusterCopying        Code = "CLUSTER_COPYING"
 	NodeLowOnMemory       Code = "NODE_LOW_ON_MEMORY"
 	NodeDiskHung          Code = "NODE_DISK_HUNG"
-	NodeLinkFlapping      Code = "NODE_LINK_FLAPPING"
+	NodeLeftBehind        Code = "NODE_LEFT_BEHIND"
+	NodeLinkPoor          Code = "NODE_LINK_POOR"
 	NodeCrashLoop         Code = "NODE_CRASH_LOOP"
 	ShardsUnderReplicated Code = "SHARDS_UNDER_REPLICATED"
 	MoveBlocked           Code = "MOVE_BLOCKED"
@@ -137,9 +138,14 @@ var brokerCodes = []Entry{
 		"Repair that node's disk, or replace the node.",
 	},
 	{
-		NodeLinkFlapping, on(Node), "nodes", Warning, risk,
-		"A node has lost contact with the majority three times within two minutes.",
-		"Check that node's network for lost packets and for an interface that goes down.",
+		NodeLeftBehind, on(Node), "nodes", Warning, risk,
+		"A node has shed its clients, because its replicas do not keep up with the others.",
+		"Check that node's network and disk, or give it the same as the others.",
+	},
+	{
+		NodeLinkPoor, on(Node), "nodes", Warning, risk,
+		"A node keeps losing contact with the others, or its commits alone take seconds.",
+		"Check that node's network for lost packets, too little bandwidth, and an interface that goes down.",
 	},
 	{
 		NodeCrashLoop, on(Node), "nodes", Warning, risk,

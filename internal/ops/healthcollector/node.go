@@ -145,7 +145,8 @@ var nodeCodes = [...]struct {
 }{
 	{fitness.MemoryAlarm, health.NodeLowOnMemory},
 	{fitness.HungDisk, health.NodeDiskHung},
-	{fitness.Flapping, health.NodeLinkFlapping},
+	{fitness.LeftBehind, health.NodeLeftBehind},
+	{fitness.Flapping | fitness.PoorLink, health.NodeLinkPoor},
 	{fitness.CrashLoop, health.NodeCrashLoop},
 }
 
@@ -158,7 +159,7 @@ func (c *round) nodes(s *membership.Status) (summary string) {
 		}
 		for _, x := range nodeCodes {
 			if verdict.Has(x.reason) {
-				c.add(x.code, node, "node %d %s", n.ID, x.reason.Predicate())
+				c.add(x.code, node, "node %d %s", n.ID, (verdict & x.reason).Predicate())
 			}
 		}
 	}

@@ -1,0 +1,87 @@
+package fitness
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// link is the evidence on a network that keeps the node in contact with the majority, but carries too little.
+// An overloaded cluster looks the same to each of its nodes, so a node is blamed only if the others fare better.
+type link struct {
+	missing gaps
+	// cuts are the gaps of the last outageWindow that have reached partialAfter, oldest first.
+	cuts []cut
+	poor probation
+	// lagsSince is since when the node alone has been lagging, or zero.
+	lagsSince time.Time
+	behind    probation
+}
+
+// cut is a gap to a peer.
+type cut struct {
+	peer  record.NodeID
+	began time.Time
+}
+
+func (l *link) judge(s *Sample) Verdict {
+	partial := l.missing.update(s.Missed, s.At) >= partialAfter
+	delayed := func(p Peer) bool { return p.Verdict.Has(Delayed) }
+	if l.missesSeveral(s.At) || s.CommitDelay >= CommitLimit && !slices.ContainsFunc(s.Peers, delayed) {
+		l.poor.note(linked, s.At)
+	}
+	return PartialCut.If(partial) | Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |
+		LeftBehind.If(l.leftBehind(s))
+}
+
+// missesSeveral records the current gaps, and reports whether a new one shows that this node is to blame. A healthy
+// node misses only its sick peer, while that peer misses one node after the other.
+func (l *link) missesSeveral(now time.Time) bool {
+	l.cuts = slices.DeleteFunc(l.cuts, func(c cut) bool { return now.Sub(c.began) > outageWindow })
+	known := len(l.cuts)
+	for _, peer := range slices.Sorted(maps.Keys(l.missing)) {
+		c := cut{peer, l.missing[peer]}
+		if age := now.Sub(c.began); age >= partialAfter && age <= outageWindow && !slices.Contains(l.cuts, c) {
+			l.cuts = append(l.cuts, c)
+		}
+	}
+	return len(l.cuts) > known && len(l.cuts) >= flapOutages &&
+		slices.ContainsFunc(l.cuts, func(c cut) bool { return c.peer != l.cuts[0].peer })
+}
+
+// leftBehind reports whether the node's clients wait for its replicas, while most other nodes would serve them.
+func (l *link) leftBehind(s *Sample) bool {
+	keepUp := 0
+	for _, p := range s.Peers {
+		if p.takesClients() && !p.Verdict.Has(Lagging) {
+			keepUp++
+		}
+	}
+	switch {
+	case !s.Facts.Has(Lagging) || s.Facts.Has(Starting) || keepUp <= len(s.Peers)/2:
+		l.lagsSince = time.Time{}
+	case l.lagsSince.IsZero():
+		l.lagsSince = s.At
+	case s.At.Sub(l.lagsSince) >= leftBehindAfter || l.behind.lasts(s.At):
+		l.behind.note(caughtUp, s.At)
+	}
+	return l.behind.lasts(s.At)
+}
+
+// gaps holds since when each missed peer has been missed. Each has its own time: among many peers, brief
+// gaps overlap, and together they must not look like one long gap.
+type gaps map[record.NodeID]time.Time
+
+// update notes which peers are missed now, and returns the longest of their gaps.
+func (g gaps) update(missed []record.NodeID, now time.Time) (longest time.Duration) {
+	maps.DeleteFunc(g, func(id record.NodeID, _ time.Time) bool { return !slices.Contains(missed, id) })
+	for _, id := range missed {
+		if _, ok := g[id]; !ok {
+			g[id] = now
+		}
+		longest = max(longest, now.Sub(g[id]))
+	}
+	return longest
+}
