@@ -45,6 +45,8 @@ type proposalQueue struct {
 
 	// lastOpen is the latest monotonic time at which the queue was seen to be open.
 	lastOpen time.Duration
+	// replyDueBy is the monotonic time until which the latest request to open the queue is not repeated.
+	replyDueBy time.Duration
 	// openTerm is the term in which the queue was last opened.
 	openTerm record.Term
 
@@ -170,6 +172,7 @@ func (l *proposalQueue) requestOpen() {
 		return
 	}
 	l.attachment++
+	l.replyDueBy = 0
 	x := &peerMessage{typ: msgProposalQueueOpen, incarnation: l.m.node.incarnation.Load(), attachment: l.attachment}
 	if l.m.Remote() {
 		x.number = l.next - uint64(len(l.pending))
@@ -199,6 +202,9 @@ func (l *proposalQueue) handleNext(from record.NodeID, x *peerMessage) {
 	case current:
 		callbacks = l.withdrawOverdue(x.number)
 		l.resendFrom(x.number)
+	case from == l.leader:
+		// The round trip is longer than proposalQueueCheckInterval. Each repetition would make the next reply stale too.
+		l.replyDueBy = l.m.node.Clock.Mono() + leaderTimeout
 	}
 	l.mu.Unlock()
 	for _, answer := range callbacks {
@@ -346,6 +352,7 @@ func (l *proposalQueue) check() {
 			callbacks = l.withdrawOverdue(l.m.nextSenderSeq())
 			l.resendFrom(l.m.nextSenderSeq())
 		}
+	case l.requested && l.m.node.Clock.Mono() < l.replyDueBy:
 	case l.leader != 0:
 		l.requestOpen()
 	}
