@@ -44,6 +44,7 @@ func (m *Member) majorityFull() bool {
 // addFullDisks sets h.Forwards and h.FollowersFull.
 func (n *Node) addFullDisks(h *Health) {
 	if full := atomicptr.Load(&n.fullNodes); full == nil || len(*full) == 0 {
+		h.Forwards = h.State == store.DiskFull && n.Gateway // a gateway has no replicas, and so is never among the full nodes
 		return
 	}
 	h.Forwards = h.State == store.DiskFull
