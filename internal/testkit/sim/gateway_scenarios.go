@@ -144,3 +144,30 @@ func (w *world) churnGateways() {
 		return w.cover.Gateways == 3 && w.cover.TurnedAway == 1
 	})
 }
+
+// withSickGateway adjusts the options for a scenario in which the gateway has a lasting fault.
+func withSickGateway(o *Options) {
+	withGateway(2 * time.Second)(o)
+	o.Queues, o.Lasting = 0, promisedWait+10*time.Second
+}
+
+// delayGateway makes the gateway's round trips longer than the interval at which it repeats its requests to leaders.
+// Each new leader then makes it open its proposal queue again, while its clients write.
+func (w *world) delayGateway() {
+	w.variant.lastingFault = func(l *lastingPhase) {
+		n := w.gateways[0]
+		n.links, l.sick[n] = &badLinks{latency: 300 * time.Millisecond}, "a delay on its links"
+		for i := range 6 {
+			l.after(time.Duration(3+i)*time.Second, func() { w.transfer(w.nodes[i%len(w.nodes)].id) })
+		}
+	}
+}
+
+// fillGateway fills the gateway's disk, which its clients' records do not need.
+func (w *world) fillGateway() {
+	w.variant.lastingFault = func(l *lastingPhase) {
+		n := w.gateways[0]
+		n.setQuota(-quotaMargin / 2)
+		l.sick[n] = "a full disk"
+	}
+}

@@ -16,6 +16,14 @@ var lastingFaults = []func(*lastingPhase, *node) string{
 	(*lastingPhase).freeze, (*lastingPhase).keepDown, (*lastingPhase).crashRepeatedly, (*lastingPhase).replaceSlowly,
 }
 
+func (l *lastingPhase) planFaults() {
+	for _, n := range l.w.members() {
+		if l.isSick(n) {
+			l.planFault(n)
+		}
+	}
+}
+
 // planFault draws a lasting fault for a sick node, in addition to those that the node has kept. In half of the
 // cases the node first gets the leadership of all its groups.
 func (l *lastingPhase) planFault(n *node) {

@@ -70,7 +70,7 @@ type leaderChanges struct {
 // runLastingPhase heals a majority, keeps the other nodes sick, and checks that clients are served.
 func (w *world) runLastingPhase() {
 	l := &lastingPhase{
-		w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 0x1a57)),
+		w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 0x1a57)), lastOnset: w.clock.Mono(),
 		sick: map[*node]string{}, healthySince: map[*node]time.Duration{}, leaders: map[record.ShardID]*leaderChanges{},
 	}
 	w.note("--- lasting faults")
@@ -78,15 +78,14 @@ func (w *world) runLastingPhase() {
 	for _, a := range w.actors {
 		a.finish()
 	}
-	l.chooseSick()
-	l.healMajority()
-	l.lastOnset = w.clock.Mono()
-	l.startProbes()
-	for _, n := range w.members() {
-		if l.isSick(n) {
-			l.planFault(n)
-		}
+	if w.variant.lastingFault != nil {
+		w.variant.lastingFault(l)
+	} else {
+		l.chooseSick()
+		l.healMajority()
+		l.planFaults()
 	}
+	l.startProbes()
 	// A replica may move to a sick node. Nothing is promised if that leaves its group without a healthy majority.
 	for end := w.clock.Mono() + w.o.Lasting; w.failure == nil && w.clock.Mono() < end && l.lacksMajority() == ""; {
 		l.watch()

@@ -103,6 +103,8 @@ var scenarios = []scenario{
 	{"gateway-reads", func(o *Options) { withGateway(30 * time.Second)(o); o.Queues = 0 }, (*world).readBehindLeader},
 	{"gateway-status", withGateway(18 * time.Second), (*world).askGatewayToStop},
 	{"gateway-churn", withGateway(50 * time.Second), (*world).churnGateways},
+	{"distant-gateway", withSickGateway, (*world).delayGateway},
+	{"full-gateway", withSickGateway, (*world).fillGateway},
 	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
 	{"mirror-added-shards", withMirrorAndGrowth, (*world).growUnderMirror},
 	{"mirror-deposed-copier", withLongMirror, (*world).deposeCopier},

@@ -95,6 +95,8 @@ type variant struct {
 	direct bool
 	// If cutEvery is n > 0, the power is cut after every n syncs.
 	cutEvery int
+	// lastingFault, if set, chooses the only sick node of the lasting phase, and starts its fault.
+	lastingFault func(*lastingPhase)
 }
 
 // Failure is a run that violated a check.
