@@ -213,7 +213,8 @@ type Caught struct {
 
 // Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs,
 // memberBugs, gatewayBugs, mirrorBugs or connectBugs names one, then with the first seed, in all scenarios, and with the other seeds.
-// Each seed runs with both sizes. A failing run is a detection only if the same run passes without the bug.
+// Each seed runs with both sizes, except in the liveness mode.
+// A failing run is a detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
 		fault.Plant(b)
@@ -234,6 +235,7 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		return c
 	}
 	var focus func(Options) Options
+	sizes := Sizes(0)
 	if slices.Contains(chainBugs, b) {
 		focus = Options.OnlyChains
 	} else if slices.Contains(accountingBugs, b) {
@@ -241,12 +243,12 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	} else if slices.Contains(multiBugs, b) {
 		focus = Options.OnlyMulti
 	} else if slices.Contains(livenessBugs, b) {
-		focus = Options.OnlyLiveness
+		focus, sizes = Options.OnlyLiveness, Sizes(memberstate.Replicas)
 	} else if b == fault.AckPastGap || b == fault.DurableInFlight {
 		focus = func(o Options) Options { o.Overlap = true; return o }
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
-		for _, nodes := range Sizes(0) {
+		for _, nodes := range sizes {
 			o := Derive(seed, nodes)
 			if focus != nil {
 				o = focus(o)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -134,9 +135,10 @@ func (l *lastingPhase) lacksMajority() string {
 func (l *lastingPhase) chooseSick() {
 	const earlier = "the faults that it had"
 	w := l.w
-	if l.lacksMajority() != "" { // the members are changing
+	// While replicas are being spread, no choice would leave each group its majority for long.
+	if l.lacksMajority() != "" || w.o.scales() && w.changing != "" {
 		l.healMajority()
-		w.await(l.lacksMajority)
+		w.await(func() string { return cmp.Or(w.changeUnfinished(), l.lacksMajority()) })
 	}
 	members := w.members()
 	for _, n := range members {
