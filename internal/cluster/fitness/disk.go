@@ -29,7 +29,7 @@ func (d *disk) judge(s *Sample) Verdict {
 	}
 	// If all disks hang, as during a pause of shared storage, the clients would fare no better elsewhere.
 	works := func(p Peer) bool { return p.takesClients() && !p.Verdict.Has(StalledDisk) }
-	hung := s.Stalled >= hungAfter && !s.OnlyVoter && slices.ContainsFunc(s.Peers, works) && !fault.On(fault.HungDiskServes)
+	hung := s.Stalled >= hungAfter && !s.OnlyVoter && slices.ContainsFunc(s.Peers, works)
 	return SlowDisk.If(d.slow.lasts(s.At)) | StalledDisk.If(s.Stalled >= StallLimit) | HungDisk.If(hung)
 }
 

@@ -54,6 +54,9 @@ func (w *Window) Judge(s *Sample) Verdict {
 	if fault.On(fault.MemoryKeepsLeaders) {
 		v &^= MemoryAlarm
 	}
+	if fault.On(fault.HungDiskServes) && v.Has(StalledDisk) {
+		v &^= sheds
+	}
 	if v.Has(MemoryAlarm) {
 		w.alarm.note(alarmed, s.At)
 	}
