@@ -182,6 +182,7 @@ func (l *lastingPhase) watch() {
 	for _, c := range l.probes {
 		c.watch()
 	}
+	l.noteVerdicts()
 	l.checkShedding()
 	l.checkLeaders()
 }
@@ -196,6 +197,16 @@ func (l *lastingPhase) fail(format string, args ...any) {
 	}
 	l.w.noteGroups()
 	l.w.fail("%s", text)
+}
+
+// noteVerdicts writes each change of a node's verdict to the trace.
+func (l *lastingPhase) noteVerdicts() {
+	for _, n := range l.w.members() {
+		if n.runs() && n.members.Fitness() != n.verdict {
+			n.verdict = n.members.Fitness()
+			l.w.note("the verdict of node %d is %v (%#x)", n.id, n.verdict.Names(), uint32(n.verdict))
+		}
+	}
 }
 
 // checkShedding checks that no node of the majority sheds its clients, once it has had time to recover from its own faults.

@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
@@ -110,6 +111,8 @@ type process struct {
 	seen *memberstate.Snapshot
 	// viewed holds the highest high watermarks that the process has shown to a client.
 	viewed map[record.PartitionID]record.Offset
+	// verdict is the node's verdict on its fitness, as the trace last showed it.
+	verdict fitness.Verdict
 	// serving is set once the process takes clients.
 	serving bool
 	// replaying holds the host back, as if it took a while to apply the log after the checkpoint.
