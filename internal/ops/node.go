@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/logqueue"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -74,6 +75,8 @@ type Components interface {
 	Audit() *audit.Log
 	Budget() *budget.Budget
 	Calls() *membership.Calls
+	// Logs returns the status of the server's log and of the audit file, by name. It is available from the start.
+	Logs() map[string]logqueue.Status
 	// Meter, Monitor, Sampler, Operations and Searches are shared by all front ends, and also available from the start.
 	Meter() *Meter
 	Monitor() *Monitor

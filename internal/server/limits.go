@@ -12,6 +12,9 @@ const (
 	// kill the process, which would leave no trace of the cause.
 	stopTime = 25 * time.Second
 
+	// auditWait is how long a request may wait for the audit file before the file is written in the background.
+	auditWait = time.Second
+
 	// shardTime bounds each of a cluster member's two waits before it serves: for the shards to
 	// have leaders, and then for its own replicas to catch up. Time during which the node
 	// copies data does not count.

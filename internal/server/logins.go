@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -20,11 +19,11 @@ var errLogin = errors.New("wrong name or password, or a token that is not valid"
 func (s *Server) prepareLogins() error {
 	out := s.log
 	if path := s.opts.Config.Log.AuditFile; path != "" {
-		f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+		f, err := openAuditFile(path, s.log)
 		if err != nil {
 			return refuseAuditFile(err)
 		}
-		s.auditFile, out = f, slog.New(slog.NewJSONHandler(auditWriter{f, s.log}, nil))
+		s.auditFile, out = f, slog.New(slog.NewJSONHandler(f, nil))
 	}
 	s.audit = audit.New(out, s.opts.Clock)
 	if err := s.prepareOpenID(); err != nil {
@@ -35,21 +34,6 @@ func (s *Server) prepareLogins() error {
 
 func refuseAuditFile(err error) error {
 	return &Refusal{Setting: "log.audit-file", Err: err, Way: "name a file that the server may write, or none"}
-}
-
-// auditWriter writes to the audit file. A line that cannot be written there goes to the
-// server's log, since slog would drop it silently.
-type auditWriter struct {
-	file *os.File
-	log  *slog.Logger
-}
-
-func (w auditWriter) Write(line []byte) (int, error) {
-	n, err := w.file.Write(line)
-	if err != nil {
-		w.log.Error("cannot write to the audit file", "error", err, "line", strings.TrimSpace(string(line)))
-	}
-	return n, err
 }
 
 func (s *Server) closeAudit() {

@@ -28,6 +28,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/logqueue"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
@@ -57,6 +58,8 @@ type Options struct {
 	Clock clock.Clock
 	// Logger receives the server's log. Default: discard.
 	Logger *slog.Logger
+	// LogQueue, if not nil, is the queue that Logger writes to. The server only reports its status.
+	LogQueue *logqueue.Writer
 	// Embedded says that the server runs inside another program, such as a test. It then
 	// leaves the memory limit and the garbage collector alone, and refuses nothing for lack of
 	// memory.
@@ -96,7 +99,7 @@ type Server struct {
 	listeners []listener
 	services  []runningService // written only while the server starts
 	audit     *audit.Log
-	auditFile *os.File            // nil without log.audit-file
+	auditFile *auditFile          // nil without log.audit-file
 	oauth     kafka.TokenVerifier // nil without kafka.oauth-jwks
 	openID    *oauth.OpenID       // nil without http.oidc-issuer
 

@@ -178,6 +178,7 @@ func (a *app) checkCommand() *cobra.Command {
 			f.Uint16("days", apitypes.DefaultCertificateDays, "how many days they must stay valid")
 		}),
 		a.check("schemas", "Succeed if the schema registry is below 80 % of its limits", nil),
+		a.check("log", "Succeed if neither the server's log nor the audit file is blocked", nil),
 		a.check("queries", "Succeed if no persistent SQL query has failed or is stuck", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a query with lag may make no progress")
 		}),

@@ -36,7 +36,9 @@ func (a *app) runCommand() *cobra.Command {
 			var kept logTail
 			log := io.Writer(&kept)
 			if showLog {
-				log = a.Err
+				queue := queueLog(a.Err, &c)
+				defer queue.Flush()
+				log = queue
 			}
 			code, err := a.runWithServer(cmd.Context(), a.temporaryOptions(&c, log), args)
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/logqueue"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -35,21 +36,41 @@ func (a *app) serveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.serve(cmd.Context(), loaded)
+			return a.serveWithQueuedOutput(cmd.Context(), loaded)
 		},
 	}
 	config.AddFlags(cmd.Flags())
 	return cmd
 }
 
-// serve runs a server until ctx is done.
-func (a *app) serve(ctx context.Context, loaded *config.Loaded) error {
+// serveWithQueuedOutput is serve with a stdout and a stderr that never block for long. It also prints the error,
+// because the process must exit even if its log is on a hung disk.
+func (a *app) serveWithQueuedOutput(ctx context.Context, loaded *config.Loaded) error {
+	stderr := queueLog(a.Err, &loaded.Config)
+	defer stderr.Flush()
+	queued := *a.Invocation
+	queued.Err = stderr
+	queued.Out = logqueue.New(a.Out, welcomeWait, func(int64) {}) // the only message always fits into the queue
+	if a.Restart != nil {
+		queued.Restart = func() error {
+			stderr.Flush()
+			return a.Restart()
+		}
+	}
+	if err := (&app{&queued}).serve(ctx, loaded, stderr); err != nil {
+		return command.ExitError(queued.PrintError(err))
+	}
+	return nil
+}
+
+// serve runs a server until ctx is done. queue is a.Err.
+func (a *app) serve(ctx context.Context, loaded *config.Loaded, queue *logqueue.Writer) error {
 	log := a.Logger(&loaded.Config)
 	for _, w := range loaded.Warnings {
 		log.Warn(w)
 	}
 	defer ignoreHangups(log)()
-	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log}
+	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log, LogQueue: queue}
 	opts.Prepare = func(s *server.Server) error { return a.prepare(s, loaded.Definitions) }
 	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {

@@ -40,6 +40,7 @@ var Checks = []CheckInfo{
 	{"backup", Broker, true},
 	{"certificates", Broker, true},
 	{"schemas", Broker, true},
+	{"log", Broker, true},
 	{"queries", Application, false},
 	{"mirrors", Application, false},
 	{"connectors", Application, false},

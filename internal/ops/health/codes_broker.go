@@ -38,6 +38,7 @@ const (
 	ClusterPaused         Code = "CLUSTER_PAUSED"
 	CertificateExpired    Code = "CERTIFICATE_EXPIRED"
 	CertificateExpiring   Code = "CERTIFICATE_EXPIRING"
+	LogBlocked            Code = "LOG_BLOCKED"
 	RegistryNearLimit     Code = "REGISTRY_NEAR_LIMIT"
 )
 
@@ -226,5 +227,10 @@ var brokerCodes = []Entry{
 		RegistryNearLimit, on(Cluster), "schemas", Warning, risk,
 		"The schema registry has reached 80 % of one of its limits.",
 		"Delete unused versions permanently.",
+	},
+	{
+		LogBlocked, on(Node), "log", Warning, risk,
+		"The server's log or the audit file has taken no line for 5 s.",
+		"Check the program that reads the server's stderr, or the disk that holds the file.",
 	},
 }

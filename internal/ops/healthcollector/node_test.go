@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/logqueue"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -36,6 +37,16 @@ func wantPrefixes(t *testing.T, cases [][2]string) {
 			t.Errorf("got %q, want %q", c[0], c[1])
 		}
 	}
+}
+
+func TestBlockedLog(t *testing.T) {
+	audit := func(s logqueue.Status) string {
+		return judged("log", func(c *round) string { return c.blockedLogs(map[string]logqueue.Status{"server": {}, "audit": s}) })
+	}
+	wantPrefixes(t, [][2]string{
+		{audit(logqueue.Status{Blocked: time.Second, Dropped: 7}), "ok"},
+		{audit(logqueue.Status{Blocked: time.Minute, Dropped: 7}), "warning: the audit log has been blocked for 1m0s (lines dropped: 7)"},
+	})
 }
 
 // These states are hard to bring a server into.

@@ -46,6 +46,7 @@ var collectors = map[string]collector{
 	"tier":         observeTier,
 	"backup":       observeBackup,
 	"certificates": observeCertificates,
+	"log":          observeLog,
 	"schemas":      observeSchemas,
 	"queries":      observeQueries,
 	"mirrors":      observeMirrors,

@@ -43,8 +43,8 @@ func Changes(a access.Action) bool {
 	return a == access.Create || a == access.Delete || a == access.Alter || a == access.AlterConfigs || a == access.Admin
 }
 
-// Log is the audit log of a node. All methods may be called from any goroutine. They write
-// before they return, and do not sync. A nil Log records nothing and delays nobody.
+// Log is the audit log of a node. All methods may be called from any goroutine. They pass
+// their line to the logger before they return. A nil Log records nothing and delays nobody.
 type Log struct {
 	out   *slog.Logger
 	clock clock.Clock

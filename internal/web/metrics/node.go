@@ -21,6 +21,11 @@ func writeServer(s *scrape) {
 	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving))
 	s.one(counter, "polylog_panics_total",
 		"Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
+	dropped := map[string]float64{}
+	for name, status := range s.node.Logs() {
+		dropped[name] = float64(status.Dropped)
+	}
+	s.by(counter, "polylog_log_dropped_lines_total", "Lines dropped because the server's log or the audit file was blocked.", "log", dropped)
 	s.findings(s.latestFindings())
 }
 
