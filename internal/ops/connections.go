@@ -3,21 +3,24 @@ package ops
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // The services that nodes call on each other.
-const (
-	serviceConnections     = "ops.connections"      // answered with []apitypes.Connection as JSON
-	serviceCloseConnection = "ops.close-connection" // takes a closeRequest as JSON; answered if the connection existed
+var (
+	serviceConnections = rpc.Service[rpc.None, []apitypes.Connection]{
+		Name: "ops.connections", Request: rpc.Empty, Answer: rpc.JSON[[]apitypes.Connection](),
+	}
+	// serviceCloseConnection reports whether the connection existed.
+	serviceCloseConnection = rpc.Service[closeRequest, bool]{Name: "ops.close-connection", Request: rpc.JSON[closeRequest](), Answer: rpc.Flag}
 )
 
 // ConnectionReportTime is how long the connections of a node may take to report their state.
@@ -29,17 +32,10 @@ type closeRequest struct{ Protocol, Name, Reason string }
 
 // ServeConnections lets the other nodes of the cluster list and close this node's connections.
 func ServeConnections(n Node) {
-	n.Calls().Handle(serviceConnections, func([]byte) []byte {
-		text, _ := json.Marshal(localConnections(context.Background(), n)) // plain structs always encode
-		return text
+	serviceConnections.Handle(n.Calls(), func(rpc.None) ([]apitypes.Connection, bool) {
+		return localConnections(context.Background(), n), true
 	})
-	n.Calls().Handle(serviceCloseConnection, func(text []byte) []byte {
-		var r closeRequest
-		if json.Unmarshal(text, &r) != nil || !r.perform(n) {
-			return nil
-		}
-		return []byte{1}
-	})
+	serviceCloseConnection.Handle(n.Calls(), func(r closeRequest) (bool, bool) { return r.perform(n), true })
 }
 
 // perform closes the connection, and reports whether it existed.
@@ -59,47 +55,39 @@ func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
 	return all
 }
 
-// remoteConnections returns the connections of the other nodes that answer.
-func (o *Operator) remoteConnections(ctx context.Context) (all []apitypes.Connection) {
-	ctx, cancel := context.WithTimeout(ctx, 2*ConnectionReportTime)
-	defer cancel()
-	for _, text := range o.node.Calls().AskAll(ctx, serviceConnections, nil) {
-		var theirs []apitypes.Connection
-		if err := json.Unmarshal(text, &theirs); err != nil {
-			o.node.Logger().Warn("reading the connections of another node", "error", err)
-		}
-		all = append(all, theirs...)
-	}
-	return all
-}
-
-// Connections returns the connections of all protocols at all nodes that answer, sorted by name.
+// Connections returns the connections of all protocols at all nodes that answer, sorted by name, and names the other nodes.
 // Administrators and users with the tag monitoring see all connections. Users with the tag
 // management or policymaker see their own.
-func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, error) {
+func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, rpc.Missing, error) {
 	role := RoleOf(o.broker, o.Who)
 	if role == NoRole {
-		return nil, errNoRole(o.Who)
+		return nil, nil, errNoRole(o.Who)
 	}
 	all := append([]apitypes.Connection{}, localConnections(ctx, o.node)...)
-	all = append(all, o.remoteConnections(ctx)...)
+	ctx, cancel := context.WithTimeout(ctx, 2*ConnectionReportTime)
+	defer cancel()
+	answers, missing := serviceConnections.AskAll(ctx, o.node.Calls(), rpc.None{})
+	all = append(all, slices.Concat(answers...)...)
 	all = slices.DeleteFunc(all, func(c apitypes.Connection) bool { return role < Monitoring && c.User != o.Who.Name })
 	slices.SortFunc(all, func(a, b apitypes.Connection) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node))
 	})
-	return all, nil
+	return all, missing, nil
 }
 
 // CloseConnection closes a connection that Connections returns, and returns its description. An
 // AMQP client receives the reason. Names are unique only within a node, so node selects one; it
-// may be 0 if only one node has the name.
+// may be 0 if only one node has the name. The error is NotFound only if all nodes in question have answered.
 func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64, reason string) (apitypes.Connection, error) {
-	all, err := o.Connections(ctx)
+	all, missing, err := o.Connections(ctx)
 	if err != nil {
 		return apitypes.Connection{}, err
 	}
 	found := slices.DeleteFunc(all, func(c apitypes.Connection) bool { return c.Name != name || node != 0 && c.Node != node })
 	if len(found) == 0 {
+		if node == 0 && len(missing) > 0 || missing.Has(record.NodeID(node)) {
+			return apitypes.Connection{}, Errorf(Unavailable, "the connection was not found, but there is no answer from %s: try again", missing)
+		}
 		return apitypes.Connection{}, Errorf(NotFound, "no open connection has this name")
 	}
 	c := found[0]
@@ -111,22 +99,23 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 	var closed bool
 	if c.Node == uint64(o.broker.NodeID()) {
 		closed = r.perform(o.node)
-	} else {
-		text, _ := json.Marshal(r) // strings always encode
-		closed = len(o.node.Calls().Ask(ctx, record.NodeID(c.Node), serviceCloseConnection, text)) > 0
+	} else if closed, err = serviceCloseConnection.Ask(ctx, o.node.Calls(), record.NodeID(c.Node), r); err != nil {
+		return c, Errorf(Unavailable, "the connection may still be open, because there is no answer from node %d (%w): try again", c.Node, err)
 	}
 	if !closed {
-		return c, Errorf(Unavailable, "the connection has ended meanwhile, or node %d does not answer: list the connections again", c.Node)
+		return c, Errorf(Unavailable, "the connection has ended meanwhile: list the connections again")
 	}
 	return c, nil
 }
 
-// AMQPConnections returns the AMQP connections of all nodes that answer.
+// AMQPConnections returns the AMQP connections of all nodes that answer. It serves DescribeHolder, which
+// names only the node of a connection that is missing.
 func AMQPConnections(ctx context.Context, n Node) []rabbit.ConnectionInfo {
 	ctx, cancel := context.WithTimeout(ctx, ConnectionReportTime)
 	defer cancel()
 	if s := n.AMQP(); s != nil {
-		return s.ClusterConnections(ctx)
+		all, _ := s.ClusterConnections(ctx)
+		return all
 	}
 	return nil
 }

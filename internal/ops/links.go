@@ -3,15 +3,15 @@ package ops
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 )
 
-// serviceLinks takes a vhost's name or allVhosts, and answers with its []LinkStatus as JSON.
-const serviceLinks = "ops.links"
+// serviceLinks takes a vhost's name or allVhosts.
+var serviceLinks = rpc.Service[string, []LinkStatus]{Name: "ops.links", Request: rpc.Text, Answer: rpc.JSON[[]LinkStatus]()}
 
 const allVhosts = ""
 
@@ -42,10 +42,7 @@ func (l *LinkStatus) Problem() string {
 
 // ServeLinks lets the other nodes of the cluster see the links that this node runs.
 func ServeLinks(n Node) {
-	n.Calls().Handle(serviceLinks, func(vhost []byte) []byte {
-		text, _ := json.Marshal(localLinks(n, string(vhost))) // plain structs always encode
-		return text
-	})
+	serviceLinks.Handle(n.Calls(), func(vhost string) ([]LinkStatus, bool) { return localLinks(n, vhost), true })
 }
 
 // LocalLinks returns the links of all vhosts that this node runs. Only the controller runs any.
@@ -96,14 +93,15 @@ func (o *Operator) Links(ctx context.Context) ([]LinkStatus, error) {
 // AllLinks is Operator.Links for all vhosts, without the permission check.
 func AllLinks(ctx context.Context, n Node) ([]LinkStatus, error) { return askLinks(ctx, n, allVhosts) }
 
-func askLinks(ctx context.Context, n Node, vhost string) (all []LinkStatus, _ error) {
+func askLinks(ctx context.Context, n Node, vhost string) ([]LinkStatus, error) {
 	b := n.Broker()
 	controller := b.Metadata.Controller()
 	if controller == b.NodeID() {
 		return localLinks(n, vhost), nil
 	}
-	if json.Unmarshal(n.Calls().Ask(ctx, controller, serviceLinks, []byte(vhost)), &all) != nil {
-		return nil, Errorf(Unavailable, "the node that runs the links does not answer")
+	all, err := serviceLinks.Ask(ctx, n.Calls(), controller, vhost)
+	if err != nil {
+		return nil, Errorf(Unavailable, "the node that runs the links does not answer (%w)", err)
 	}
 	return all, nil
 }

@@ -2,11 +2,11 @@ package ops
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -14,9 +14,13 @@ import (
 
 // The services through which nodes reach each other's operations. The asking node checks
 // the permissions.
-const (
-	serviceOperations     = "ops.operations"      // takes a tenant; answers a list of apitypes.Operation as JSON
-	serviceOperationState = "ops.operation-state" // takes a stateRequest as JSON; answers a bool as JSON
+var (
+	// serviceOperations takes a tenant.
+	serviceOperations = rpc.Service[string, []apitypes.Operation]{
+		Name: "ops.operations", Request: rpc.Text, Answer: rpc.JSON[[]apitypes.Operation](),
+	}
+	// serviceOperationState answers false if the operation has ended.
+	serviceOperationState = rpc.JSONService[stateRequest, bool]("ops.operation-state")
 )
 
 // operationReportTime is how long other nodes may take to list their operations.
@@ -27,20 +31,12 @@ type stateRequest struct{ ID, State string }
 
 // ServeOperations lets the other nodes of the cluster list and control this node's operations.
 func ServeOperations(n Node) {
-	n.Calls().Handle(serviceOperations, func(tenant []byte) []byte {
+	serviceOperations.Handle(n.Calls(), func(tenant string) ([]apitypes.Operation, bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), operationReportTime/2)
 		defer cancel()
-		text, _ := json.Marshal(n.Operations().describe(ctx, string(tenant))) // plain structs always encode
-		return text
+		return n.Operations().describe(ctx, tenant), true
 	})
-	n.Calls().Handle(serviceOperationState, func(text []byte) []byte {
-		var r stateRequest
-		if json.Unmarshal(text, &r) != nil {
-			return nil
-		}
-		text, _ = json.Marshal(n.Operations().setState(r)) // a bool always encodes
-		return text
-	})
+	serviceOperationState.Handle(n.Calls(), func(r stateRequest) (bool, bool) { return n.Operations().setState(r), true })
 }
 
 func (all *Operations) list() []*Operation {
@@ -78,39 +74,37 @@ func (all *Operations) setState(r stateRequest) bool {
 }
 
 // Operations lists the running and recently finished operations of all nodes that answer, on
-// queues that the principal may read, newest first.
-func (o *Operator) Operations(ctx context.Context) []apitypes.Operation {
+// queues that the principal may read, newest first. It also names the other nodes.
+func (o *Operator) Operations(ctx context.Context) ([]apitypes.Operation, rpc.Missing) {
 	ctx, cancel := context.WithTimeout(ctx, operationReportTime)
 	defer cancel()
 	list := o.node.Operations().describe(ctx, o.Tenant)
-	for _, text := range o.node.Calls().AskAll(ctx, serviceOperations, []byte(o.Tenant)) {
-		var theirs []apitypes.Operation
-		if err := json.Unmarshal(text, &theirs); err != nil {
-			o.node.Logger().Warn("reading the operations of another node", "error", err)
-		}
-		list = append(list, theirs...)
-	}
+	answers, missing := serviceOperations.AskAll(ctx, o.node.Calls(), o.Tenant)
+	list = append(list, slices.Concat(answers...)...)
 	list = slices.DeleteFunc(list, func(op apitypes.Operation) bool { return o.Authorize(access.Consume, access.Topic, op.Queue) != nil })
 	slices.SortFunc(list, func(a, b apitypes.Operation) int { return b.Started.Compare(a.Started) })
-	return list
+	return list, missing
 }
 
 // SetOperationState pauses, resumes or stops an operation that Operations lists: state is
 // apitypes.OperationPaused, OperationRunning or OperationStopped. The operation completes the
 // batch in flight. It is a Conflict if the operation has ended.
 func (o *Operator) SetOperationState(ctx context.Context, id, state string) error {
-	all := o.Operations(ctx)
+	all, missing := o.Operations(ctx)
 	i := slices.IndexFunc(all, func(op apitypes.Operation) bool { return op.ID == id })
+	if i < 0 && len(missing) > 0 {
+		return Errorf(Unavailable, "operation '%s' was not found, but there is no answer from %s: try again", id, missing)
+	}
 	if i < 0 {
-		return Errorf(NotFound, "no operation '%s' in vhost '%s' at any node that answers", id, o.Tenant)
+		return Errorf(NotFound, "no operation '%s' in vhost '%s'", id, o.Tenant)
 	}
 	r, changed := stateRequest{id, state}, false
 	if node := record.NodeID(all[i].Node); node == o.broker.NodeID() {
 		changed = o.node.Operations().setState(r)
 	} else {
-		text, _ := json.Marshal(r) // strings always encode
-		if json.Unmarshal(o.node.Calls().Ask(ctx, node, serviceOperationState, text), &changed) != nil {
-			return Errorf(Unavailable, "node %d runs operation '%s', but does not answer: try again", node, id)
+		var err error
+		if changed, err = serviceOperationState.Ask(ctx, o.node.Calls(), node, r); err != nil {
+			return Errorf(Unavailable, "node %d runs operation '%s', but does not answer (%w): try again", node, id, err)
 		}
 	}
 	if !changed {

@@ -138,7 +138,8 @@ func (o *Operator) StartOperation(ctx context.Context, name string, spec *Operat
 	runsOnQueue := func(other apitypes.Operation) bool {
 		return other.Queue == from.Name() && (other.State == apitypes.OperationRunning || other.State == apitypes.OperationPaused)
 	}
-	if from.Draining() == queues.DrainRuns || slices.ContainsFunc(o.Operations(ctx), runsOnQueue) {
+	others, _ := o.Operations(ctx) // a node that is down must not prevent redrives
+	if from.Draining() == queues.DrainRuns || slices.ContainsFunc(others, runsOnQueue) {
 		return nil, errOperationRuns(from)
 	}
 	log, err := from.Partition().Log()

@@ -65,5 +65,5 @@ func (r rabbitService) CountConnections() int { return r.listener.CountClients()
 
 // CloseConnection implements ops.Clients.
 func (r rabbitService) CloseConnection(name, reason string) bool {
-	return r.shared.CloseConnection(name, reason)
+	return r.shared.CloseLocalConnection(name, reason)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -28,7 +29,7 @@ type Options struct {
 	Jobs *job.Runtime
 	// Tasks is the kind of those jobs, and has the node's copies of tables.
 	Tasks *task.Kind
-	Peers Peers
+	Peers rpc.Carrier
 	// Captures, if set, allows captured tables.
 	Captures Captures
 	// Write appends records to a topic, queue or stream, by the rules of the protocol that created it,
@@ -75,9 +76,7 @@ func New(o Options) *Engine {
 		checking: make(chan struct{}, 1),
 	}
 	o.Broker.Metadata.GuardPartitions(e.checkPartitionChange)
-	o.Peers.Handle(serviceClientQueries, e.servePeer)
-	o.Peers.Handle(serviceAlarm, e.serveAlarm)
-	o.Peers.Handle(serviceMemory, e.serveMemory)
+	e.servePeers(o.Peers)
 	return e
 }
 

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +88,7 @@ func (x *execution) flushWave(ctx context.Context, wave []*storedQuery, blocked 
 			cancels = append(cancels, x.engine.opts.Jobs.Flush(q.ID, func(err error) { outcomes[i] <- err }))
 		}
 	}
-	alarms := sync.OnceValue(func() []byte { return bytes.Join(x.engine.askPeers(ctx, serviceAlarm, nil), []byte("; ")) })
+	alarms := sync.OnceValue(func() string { return x.engine.peersAlarms(ctx) })
 	for i, q := range wave {
 		if outcomes[i] == nil {
 			*blocked = append(*blocked, q)
@@ -148,7 +147,7 @@ func (x *execution) awaitFlush(ctx context.Context, q *storedQuery, outcome <-ch
 
 // flushFailure returns the *Error that the outcome of a query's flush causes, or nil. alarms describes those
 // of the other nodes, which the job runtime notices only by their effects.
-func (x *execution) flushFailure(q *storedQuery, outcome error, alarms func() []byte) error {
+func (x *execution) flushFailure(q *storedQuery, outcome error, alarms func() string) error {
 	if outcome == nil || errors.Is(outcome, jobstate.ErrUnknown) { // terminated meanwhile
 		return nil
 	}
@@ -157,7 +156,7 @@ func (x *execution) flushFailure(q *storedQuery, outcome error, alarms func() []
 		kind = Unavailable
 		if blocked.Full {
 			kind = Overloaded
-		} else if len(alarms()) > 0 {
+		} else if alarms() != "" {
 			outcome = fmt.Errorf("%w; %s", outcome, alarms())
 		}
 	}

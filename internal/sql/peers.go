@@ -9,26 +9,18 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
-// Peers carries requests to the engines of the other nodes. An answer is empty if the node does not give one.
-type Peers interface {
-	Handle(service string, handler func(request []byte) (answer []byte))
-	Ask(ctx context.Context, node record.NodeID, service string, request []byte) []byte
-	// AskAll returns the answers of the other nodes that are not empty.
-	AskAll(ctx context.Context, service string, request []byte) [][]byte
-}
-
-// serviceClientQueries takes a clientRequest, and answers with a []*Query. Both are JSON.
-const serviceClientQueries = "sql.client-queries"
-
-// serviceAlarm answers with a text if the node takes no writes. It ignores the request.
-const serviceAlarm = "sql.alarm"
-
-// serviceMemory takes a []job.ID, and answers with each job's bytes of sql.memory at the node. Both are JSON.
-const serviceMemory = "sql.memory"
+var (
+	serviceClientQueries = rpc.JSONService[clientRequest, []*Query]("sql.client-queries")
+	// serviceAlarm answers with the reason why the node takes no writes, or "".
+	serviceAlarm = rpc.Service[rpc.None, string]{Name: "sql.alarm", Request: rpc.Empty, Answer: rpc.Text}
+	// serviceMemory answers with each job's bytes of sql.memory at the node.
+	serviceMemory = rpc.JSONService[[]job.ID, []int64]("sql.memory")
+)
 
 // clientQueryPrefix begins the id of a client's query. The number of the client's node follows.
 const clientQueryPrefix = "TRANSIENT_"
@@ -65,13 +57,15 @@ func (e *Engine) perform(request clientRequest) (found []*Query) {
 	return found
 }
 
-// servePeer answers another node's clientRequest.
-func (e *Engine) servePeer(text []byte) []byte {
-	var request clientRequest
-	if json.Unmarshal(text, &request) != nil {
-		return nil
-	}
-	all, size := []json.RawMessage{}, 0
+// servePeers answers the engines of the other nodes.
+func (e *Engine) servePeers(peers rpc.Carrier) {
+	serviceClientQueries.Handle(peers, e.serveClientQueries)
+	serviceAlarm.Handle(peers, e.serveAlarm)
+	serviceMemory.Handle(peers, e.serveMemory)
+}
+
+func (e *Engine) serveClientQueries(request clientRequest) (_ []*Query, served bool) {
+	all, size := []*Query{}, 0
 	for _, q := range e.perform(request) {
 		if q.Plan != nil {
 			q.Plan = &plan.Plan{Mode: q.Plan.Mode}
@@ -81,32 +75,34 @@ func (e *Engine) servePeer(text []byte) []byte {
 		if size > maxPeerAnswerBytes && len(all) > 0 {
 			break
 		}
-		all = append(all, described)
+		all = append(all, q)
 	}
-	answer, _ := json.Marshal(all)
-	return answer
+	return all, true
 }
 
-// serveAlarm answers serviceAlarm.
-func (e *Engine) serveAlarm([]byte) []byte {
+func (e *Engine) serveAlarm(rpc.None) (_ string, served bool) {
 	if alarm := e.broker.Jobs.Alarm(); alarm != nil {
-		return fmt.Appendf(nil, "node %d takes no writes: %v", e.broker.NodeID(), alarm)
+		return fmt.Sprintf("node %d takes no writes: %v", e.broker.NodeID(), alarm), true
 	}
-	return nil
+	return "", true
 }
 
-// serveMemory answers serviceMemory.
-func (e *Engine) serveMemory(text []byte) []byte {
-	var ids []job.ID
-	if json.Unmarshal(text, &ids) != nil {
-		return nil
-	}
+func (e *Engine) serveMemory(ids []job.ID) (_ []int64, served bool) {
 	bytes := make([]int64, len(ids))
 	for i, id := range ids {
 		bytes[i] = e.opts.Tasks.MemoryBytes(id)
 	}
-	answer, _ := json.Marshal(bytes) // numbers always encode
-	return answer
+	return bytes, true
+}
+
+// peersAlarms describes the other nodes that take no writes or do not answer. It returns "" if there are none.
+func (e *Engine) peersAlarms(ctx context.Context) string {
+	alarms, missing := askPeers(ctx, e, serviceAlarm, rpc.None{})
+	alarms = slices.DeleteFunc(alarms, func(alarm string) bool { return alarm == "" })
+	if len(missing) > 0 {
+		alarms = append(alarms, "no answer from "+missing.String())
+	}
+	return strings.Join(alarms, "; ")
 }
 
 // addPeersMemory adds to the statuses of persistent queries the memory that their tasks use at other nodes.
@@ -121,23 +117,25 @@ func (e *Engine) addPeersMemory(ctx context.Context, stored []*storedQuery, desc
 	if len(ids) == 0 {
 		return
 	}
-	text, _ := json.Marshal(ids) // numbers always encode
-	for _, answer := range e.askPeers(ctx, serviceMemory, text) {
-		var bytes []int64
-		if json.Unmarshal(answer, &bytes) == nil && len(bytes) == len(ids) {
-			for i, n := range bytes {
-				statuses[i].MemoryBytes += n
+	answers, missing := askPeers(ctx, e, serviceMemory, ids)
+	for i, s := range statuses {
+		for _, bytes := range answers {
+			if len(bytes) == len(ids) {
+				s.MemoryBytes += bytes[i]
 			}
+		}
+		if len(missing) > 0 {
+			s.missing = missing
 		}
 	}
 }
 
-// askPeers returns the answers that the other nodes give within peerTimeout.
-func (e *Engine) askPeers(ctx context.Context, service string, request []byte) [][]byte {
+// askPeers asks all other nodes, and waits for at most peerTimeout.
+func askPeers[Q, A any](ctx context.Context, e *Engine, service rpc.Service[Q, A], request Q) ([]A, rpc.Missing) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer e.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
-	return e.opts.Peers.AskAll(ctx, service, request)
+	return service.AskAll(ctx, e.opts.Peers, request)
 }
 
 // clientQueries describes the queries that the principal may see, of all nodes that answer, and warns of the others.
@@ -145,21 +143,11 @@ func (x *execution) clientQueries(ctx context.Context, withStatus bool) []*Query
 	e, request := x.engine, x.newClientRequest("")
 	request.WithStatus = withStatus
 	all := e.perform(request)
-	text, _ := json.Marshal(request) // strings always encode
-	silent := len(e.broker.Nodes()) - 1
-	for _, answer := range e.askPeers(ctx, serviceClientQueries, text) {
-		var theirs []*Query
-		if err := json.Unmarshal(answer, &theirs); err != nil {
-			e.opts.Logger.Warn("cannot read the SQL queries of another node's clients", "error", err)
-			continue
-		}
-		all, silent = append(all, theirs...), silent-1
+	answers, missing := askPeers(ctx, e, serviceClientQueries, request)
+	if len(missing) > 0 {
+		x.warn("%d of the other nodes did not answer, so their clients' queries are missing: %s. Try again.", len(missing), missing)
 	}
-	if silent > 0 {
-		x.result.Warnings = append(x.result.Warnings,
-			fmt.Sprintf("%d of the other nodes did not answer, so their clients' queries are missing: try again.", silent))
-	}
-	return all
+	return append(all, slices.Concat(answers...)...)
 }
 
 // clientQuery describes a client's query or PRINT at any node, and may terminate it. It returns nil if the
@@ -173,8 +161,8 @@ func (c *caller) clientQuery(ctx context.Context, id string, terminate bool) (*Q
 	request.WithStatus, request.Terminate = true, terminate
 	found := e.perform(request)
 	if node != e.broker.NodeID() && slices.ContainsFunc(e.broker.Nodes(), func(n broker.Node) bool { return n.ID == node }) {
-		text, _ := json.Marshal(request) // strings always encode
-		if json.Unmarshal(e.opts.Peers.Ask(ctx, node, serviceClientQueries, text), &found) != nil {
+		var err error
+		if found, err = serviceClientQueries.Ask(ctx, e.opts.Peers, node, request); err != nil {
 			return nil, errorf(Unavailable, nil, "the query %.100q belongs to a client of node %d, which does not answer: try again", id, node)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/function"
@@ -193,6 +194,8 @@ type Status struct {
 	// BufferBytes, FixedBytes and Suspended are a persistent query's job.Usage, from the same nodes.
 	BufferBytes, FixedBytes int64
 	Suspended               string
+	// missing lists the nodes that the figures of memory leave out.
+	missing rpc.Missing
 }
 
 // PartitionStatus is a query's position in one source partition.

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 const nothing = "^$"
@@ -116,17 +116,32 @@ func TestWithdrawnRightEndsQueries(t *testing.T) {
 	}
 }
 
-// onePeer stands for a cluster whose only other node has the given engine.
-type onePeer struct{ engine *Engine }
-
-func (onePeer) Handle(string, func([]byte) []byte) {}
-
-func (p onePeer) Ask(_ context.Context, _ record.NodeID, _ string, request []byte) []byte {
-	return p.engine.servePeer(request)
+// fakePeers stands for a cluster whose node 2 has a given engine. The nodes in silent do not answer.
+type fakePeers struct {
+	rpc.Alone
+	handlers map[string]func([]byte) []byte
+	silent   []record.NodeID
 }
 
-func (p onePeer) AskAll(_ context.Context, _ string, request []byte) [][]byte {
-	return [][]byte{p.engine.servePeer(request)}
+func peersWith(engine *Engine, silent ...record.NodeID) *fakePeers {
+	p := &fakePeers{handlers: map[string]func([]byte) []byte{}, silent: silent}
+	engine.servePeers(p)
+	return p
+}
+
+// Handle keeps the first handler, which is that of node 2.
+func (p *fakePeers) Handle(service string, handler func([]byte) []byte) {
+	if p.handlers[service] == nil {
+		p.handlers[service] = handler
+	}
+}
+
+func (p *fakePeers) AskAll(_ context.Context, service string, request []byte) []rpc.Reply {
+	replies := []rpc.Reply{{Node: 2, Body: p.handlers[service](request)}}
+	for _, node := range p.silent {
+		replies = append(replies, rpc.Reply{Node: node, Err: rpc.ErrTimeout})
+	}
+	return replies
 }
 
 func TestOnlyOwnersSeeQueriesAtOtherNodes(t *testing.T) {
@@ -138,7 +153,7 @@ func TestOnlyOwnersSeeQueriesAtOtherNodes(t *testing.T) {
 		n.broker.Metadata.CreateTenant(nil, "other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	})
 	o := n.engine.opts
-	o.Peers = onePeer{n.engine}
+	o.Peers = peersWith(n.engine)
 	other := New(o)
 	t.Cleanup(other.Close)
 	count := func(c *client, tenant string) int {
@@ -150,20 +165,14 @@ func TestOnlyOwnersSeeQueriesAtOtherNodes(t *testing.T) {
 func TestShowQueriesWarnsOfNodesThatDoNotAnswer(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	equal(t, n.run("SHOW QUERIES").Warnings, "[]")
-	authority := member.Authority{Certificate: []byte("c"), Key: []byte("k")}
-	for _, command := range []member.Command{
-		&member.Found{Node: 1, Key: []byte("1"), Authority: authority, Info: member.Info{Peers: "127.0.0.1:1", Level: member.HighestLevel}},
-		&member.Join{Vouched: true, Key: []byte("2"), Info: member.Info{Peers: "127.0.0.1:2", Level: member.HighestLevel}},
-	} {
-		n.await(func(done func(error)) {
-			n.broker.Metadata.ChangeMembers(command, func(_ member.Result, err error) { done(err) })
-		})
+	showQueries := func(peers rpc.Carrier) []string {
+		o := n.engine.opts
+		o.Peers = peers
+		other := &client{New(o).NewSession(n.who, ""), t}
+		t.Cleanup(other.engine.Close)
+		return other.run("SHOW QUERIES").Warnings
 	}
-	n.warns(n.run("SHOW QUERIES").Warnings, "1 of the other nodes did not answer")
-
-	o := n.engine.opts
-	o.Peers = onePeer{n.engine}
-	other := &client{New(o).NewSession(n.who, ""), t}
-	t.Cleanup(other.engine.Close)
-	equal(t, other.run("SHOW QUERIES").Warnings, "[]")
+	equal(t, showQueries(peersWith(n.engine)), "[]")
+	n.warns(showQueries(peersWith(n.engine, 3)),
+		"1 of the other nodes did not answer, so their clients' queries are missing: node 3 (timed out)")
 }

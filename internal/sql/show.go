@@ -121,24 +121,24 @@ func (x *execution) describe(ctx context.Context, tree *syntax.Describe) (Answer
 	return r, nil
 }
 
-func (c *caller) describeRelations(
+func (x *execution) describeRelations(
 	ctx context.Context, d *definitions, stored []*storedRelation, extended bool,
 ) (all []*Relation, _ error) {
 	byName := map[string]*Relation{}
 	for _, r := range stored {
 		described := &Relation{Relation: r.declared, Owner: r.Owner, Log: Topic{Name: r.declared.Topic}, Extended: extended}
-		if t := c.engine.broker.Metadata.TopicOf(c.tenant, r.declared.Topic); t != nil {
-			if err := c.engine.broker.RenewBounds(ctx, t.Partitions, shard.Recent); err != nil {
+		if t := x.engine.broker.Metadata.TopicOf(x.tenant, r.declared.Topic); t != nil {
+			if err := x.engine.broker.RenewBounds(ctx, t.Partitions, shard.Recent); err != nil {
 				return nil, err
 			}
 			described.Log = describeTopic(t)
 		}
 		all, byName[r.Name] = append(all, described), described
 	}
-	users := slices.DeleteFunc(c.visibleQueries(d), func(q *storedQuery) bool {
+	users := slices.DeleteFunc(x.visibleQueries(d), func(q *storedQuery) bool {
 		return !slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(name string) bool { return byName[name] != nil })
 	})
-	for _, q := range c.describeQueries(ctx, users, extended) {
+	for _, q := range x.describeQueries(ctx, users, extended) {
 		for _, name := range q.Sources {
 			if r := byName[name]; r != nil {
 				r.Readers = append(r.Readers, q)

@@ -82,11 +82,14 @@ func (e *Engine) describeQuery(q *storedQuery) *Query {
 }
 
 // describeQueries describes persistent queries, in their order.
-func (c *caller) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
-	e := c.engine
+func (x *execution) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
+	e := x.engine
 	if withStatus {
-		all = e.describeWithStatus(ctx, stored, c.seesQuery)
+		all = e.describeWithStatus(ctx, stored, x.seesQuery)
 		e.addPeersMemory(ctx, stored, all)
+		if i := slices.IndexFunc(all, func(q *Query) bool { return q.Status != nil && len(q.Status.missing) > 0 }); i >= 0 {
+			x.warn("The queries' memory may be higher than shown, because there is no answer from %s.", all[i].Status.missing)
+		}
 		return all
 	}
 	for _, q := range stored {
@@ -136,6 +139,7 @@ collect:
 				d.LateRows, d.Undecodable, d.Hold = q.lateRows(), q.undecodable(), e.definitions(q.Tenant).holdOf(q, a.status, sees)
 				u := usages[a.index]
 				d.Status.BufferBytes, d.Status.FixedBytes, d.Status.Suspended = u.Buffers, u.Fixed, u.Suspension()
+				d.Status.missing = u.Missing
 			}
 		case <-ctx.Done():
 			break collect

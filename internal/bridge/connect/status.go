@@ -67,7 +67,7 @@ func (s *Service) Status(ctx context.Context, c *Connector) rest.Status {
 		s.showReceipts(ctx, &st, c)
 	}
 	usage := s.jobs.Usage(ctx, c.job.ID)[0]
-	st.MemoryBytes = usage.Total()
+	st.MemoryBytes, st.MissingNodes = usage.Total(), usage.Missing.Nodes()
 	addProblems(&st, usage.Suspension())
 	facts, err := s.inspect(c)
 	if err != nil && len(st.Problems) == 0 && c.State() != rest.Deleted {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/jobtest"
@@ -53,16 +54,19 @@ func (all hogs) Open(env *job.Env) (job.Task, error) {
 	return h, nil
 }
 
-// echo is a cluster whose one other node is the same as this one.
-type echo map[string]func([]byte) []byte
-
-func (e echo) Handle(service string, handler func([]byte) []byte) { e[service] = handler }
-
-func (e echo) AskAll(_ context.Context, service string, request []byte) [][]byte {
-	return [][]byte{e[service](request)}
+// echo is a cluster whose node 2 is the same as this one, and whose node 3 does not answer.
+type echo struct {
+	rpc.Alone
+	handlers map[string]func([]byte) []byte
 }
 
-func (all hogs) start(t *testing.T, limits job.MemoryLimits, peers job.Peers) *rig {
+func (e echo) Handle(service string, handler func([]byte) []byte) { e.handlers[service] = handler }
+
+func (e echo) AskAll(_ context.Context, service string, request []byte) []rpc.Reply {
+	return []rpc.Reply{{Node: 2, Body: e.handlers[service](request)}, {Node: 3, Err: rpc.ErrTimeout}}
+}
+
+func (all hogs) start(t *testing.T, limits job.MemoryLimits, peers rpc.Carrier) *rig {
 	r := &rig{t: t, Node: brokertest.Start(t, brokertest.Options{})}
 	home := r.Create("in", 1).Partitions[0].Shard()
 	for name := range all {
@@ -173,10 +177,10 @@ func TestSuspension(t *testing.T) {
 }
 
 func TestOtherNodesAreAsked(t *testing.T) {
-	peers := echo{}
+	peers := echo{handlers: map[string]func([]byte) []byte{}}
 	r := hogs{"a": {held: job.TaskMemory{State: 100}}}.start(t, job.MemoryLimits{Fixed: 1 << 20}, peers)
 	j := r.rt.LocalUsage()[0].Job
-	if u := r.rt.Usage(t.Context(), j.ID, j.ID+1); u[0].State != 200 || u[1].Total() != 0 {
+	if u := r.rt.Usage(t.Context(), j.ID, j.ID+1); u[0].State != 200 || u[1].Total() != 0 || !u[0].Missing.Has(3) {
 		t.Errorf("the usage is %+v", u)
 	}
 	if err := r.rt.Admit(t.Context(), j); err != nil {

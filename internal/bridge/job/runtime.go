@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
@@ -25,7 +26,7 @@ type Options struct {
 	// Memory bounds the jobs at this node. Default: no bounds.
 	Memory MemoryLimits
 	// Peers reaches the runtimes of the other nodes. Default: none.
-	Peers Peers
+	Peers rpc.Carrier
 	// Workers bounds the tasks that run at once. Default: half the cores, at least one.
 	Workers int
 	// Cores replaces that bound while clients are idle (borrow.go). It is ignored if Workers is set.
@@ -65,6 +66,9 @@ type Runtime struct {
 // Start returns a running runtime. A broker can have only one. Without jobs it has no goroutine
 // and no timer.
 func Start(o Options) *Runtime {
+	if o.Peers == nil {
+		o.Peers = rpc.Alone{}
+	}
 	if o.Workers != 0 {
 		o.Cores = 0
 	}

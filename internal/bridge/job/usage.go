@@ -2,11 +2,11 @@ package job
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
@@ -14,18 +14,11 @@ import (
 // ErrNoMemory refuses a new job.
 var ErrNoMemory = errors.New("not enough memory for another query, connector or mirror")
 
-// Peers carries requests to the runtimes of the other nodes.
-type Peers interface {
-	Handle(service string, handler func(request []byte) (answer []byte))
-	// AskAll returns the answers of the other nodes that are not empty.
-	AskAll(ctx context.Context, service string, request []byte) [][]byte
-}
-
-const (
-	// serviceUsage takes a []ID and answers with a []Usage in that order, both as JSON.
-	serviceUsage = "jobs.usage"
-	// serviceAdmit takes a new job's fixedCosts as JSON, and answers with a text if the node has no room.
-	serviceAdmit = "jobs.admit"
+var (
+	// serviceUsage answers with a Usage for each ID, in their order.
+	serviceUsage = rpc.JSONService[[]ID, []Usage]("jobs.usage")
+	// serviceAdmit takes a new job's costs, and answers with the reason why the node has no room, or "".
+	serviceAdmit = rpc.Service[fixedCosts, string]{Name: "jobs.admit", Request: rpc.JSON[fixedCosts](), Answer: rpc.Text}
 )
 
 // Usage is the memory of a job, in bytes.
@@ -36,7 +29,9 @@ type Usage struct {
 	Buffers, State, Fixed int64
 	// SuspendedAt lists the nodes that have suspended the job.
 	SuspendedAt []record.NodeID
-	urgency     Urgency
+	// Missing lists the nodes that Runtime.Usage had to leave out.
+	Missing rpc.Missing `json:"-"`
+	urgency Urgency
 }
 
 // Total returns all the job's memory.
@@ -119,10 +114,15 @@ func (rt *Runtime) usagesOf(ids []ID) []Usage {
 
 // Usage returns the memory of some jobs, in their order, summed over the nodes that answer within a second.
 func (rt *Runtime) Usage(ctx context.Context, ids ...ID) []Usage {
+	ctx, cancel := rt.withPeerTimeout(ctx)
+	defer cancel()
 	all := rt.usagesOf(ids)
-	for _, answer := range rt.askPeers(ctx, serviceUsage, ids) {
-		var others []Usage
-		if json.Unmarshal(answer, &others) != nil || len(others) != len(ids) {
+	answers, missing := serviceUsage.AskAll(ctx, rt.opts.Peers, ids)
+	for i := range all {
+		all[i].Missing = missing
+	}
+	for _, others := range answers {
+		if len(others) != len(ids) {
 			continue
 		}
 		for i, o := range others {
@@ -139,55 +139,41 @@ func (rt *Runtime) Usage(ctx context.Context, ids ...ID) []Usage {
 // Admit returns ErrNoMemory if a new job would take a node above its MemoryLimits.Fixed. Call it before proposing
 // the job: one that exists always runs. A node that does not answer within a second has no say.
 func (rt *Runtime) Admit(ctx context.Context, j *Job) error {
+	ctx, cancel := rt.withPeerTimeout(ctx)
+	defer cancel()
 	costs := fixedCostsOf(j)
-	for _, reason := range append(rt.askPeers(ctx, serviceAdmit, costs), rt.objection(costs)) {
-		if len(reason) > 0 {
+	reasons, _ := serviceAdmit.AskAll(ctx, rt.opts.Peers, costs)
+	for _, reason := range append(reasons, rt.objection(costs)) {
+		if reason != "" {
 			return fmt.Errorf("%w: %s", ErrNoMemory, reason)
 		}
 	}
 	return nil
 }
 
-// objection returns why this node has no room for a new job, or nil.
-func (rt *Runtime) objection(costs fixedCosts) []byte {
+// objection returns why this node has no room for a new job, or "".
+func (rt *Runtime) objection(costs fixedCosts) string {
 	needed, limit, used := rt.localCost(costs), rt.opts.Memory.Fixed, int64(0)
 	for _, u := range rt.LocalUsage() {
 		used += u.Fixed
 	}
 	if limit == 0 || needed == 0 || used+needed <= limit {
-		return nil
+		return ""
 	}
-	return fmt.Appendf(nil, "it needs %d KiB at node %d even when idle, and the others take %d of the %d MiB allowed there; "+
+	return fmt.Sprintf("it needs %d KiB at node %d even when idle, and the others take %d of the %d MiB allowed there; "+
 		"remove some, use fewer partitions, or raise memory.refuse-above or jobs.memory", needed>>10, rt.broker.NodeID(), used>>20, limit>>20)
 }
 
-func (rt *Runtime) askPeers(ctx context.Context, service string, request any) [][]byte {
-	if rt.opts.Peers == nil {
-		return nil
-	}
+func (rt *Runtime) withPeerTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer rt.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
-	text, _ := json.Marshal(request) // numbers always encode
-	return rt.opts.Peers.AskAll(ctx, service, text)
+	timer := rt.opts.Clock.AfterFunc(peerTimeout, cancel)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
 }
 
 func (rt *Runtime) servePeers() {
-	if rt.opts.Peers == nil {
-		return
-	}
-	rt.opts.Peers.Handle(serviceUsage, func(request []byte) (answer []byte) {
-		var ids []ID
-		if json.Unmarshal(request, &ids) == nil {
-			answer, _ = json.Marshal(rt.usagesOf(ids)) // numbers always encode
-		}
-		return answer
-	})
-	rt.opts.Peers.Handle(serviceAdmit, func(request []byte) []byte {
-		var costs fixedCosts
-		if json.Unmarshal(request, &costs) != nil {
-			return nil
-		}
-		return rt.objection(costs)
-	})
+	serviceUsage.Handle(rt.opts.Peers, func(ids []ID) ([]Usage, bool) { return rt.usagesOf(ids), true })
+	serviceAdmit.Handle(rt.opts.Peers, func(costs fixedCosts) (string, bool) { return rt.objection(costs), true })
 }

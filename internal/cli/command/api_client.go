@@ -41,6 +41,7 @@ type APIClient struct {
 	Progress    StatusLine
 	existed     bool              // the object that the last request declared already existed
 	Trash       *apitypes.InTrash // set if the last request has moved an object to the trash
+	Missing     []uint64          // the nodes that the last response leaves out, because they did not answer
 	KeepAlive   bool              // keep the connection open for further requests
 	carrier     sync.Once
 	HTTP        http.Client // initialised on first use, through c.carrier
@@ -163,6 +164,7 @@ func (c *APIClient) Ask(ctx context.Context, method, path string, body, into any
 	}
 	defer answer.Body.Close()
 	c.existed, c.Trash = answer.Header.Get(apitypes.Existed) != "", apitypes.InTrashFrom(answer.Header.Get)
+	c.Missing = apitypes.MissingNodesFrom(answer.Header.Get)
 	got, err := io.ReadAll(io.LimitReader(answer.Body, MaxResponse))
 	if err != nil {
 		return fmt.Errorf("reading the response: %w", err)

@@ -18,7 +18,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/cli/command"
-	"github.com/polylog-mq/polylog/internal/lib/display"
 )
 
 func (a *app) connectorCommand() *cobra.Command {
@@ -286,7 +285,7 @@ func (a *app) connectorStatus() *cobra.Command {
 			t.Row("records", s.Records)
 			t.Row("skipped", s.Rejected)
 			t.Row("lag", connectorLag(&s))
-			t.Row("memory", display.Size(s.MemoryBytes))
+			t.Row("memory", describeMemory(s.MemoryBytes, s.MissingNodes))
 			for _, f := range s.Facts {
 				t.Row(f.Name, cmp.Or(f.Text, fmt.Sprint(f.Number)))
 			}

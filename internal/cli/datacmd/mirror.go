@@ -78,7 +78,7 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 		t.Row("moved groups", strings.Join(m.Moved, ","))
 	}
 	showHeldBack(t, m.HeldBack)
-	t.Row("memory", display.Size(m.MemoryBytes))
+	t.Row("memory", describeMemory(m.MemoryBytes, m.MissingNodes))
 	for _, problem := range m.Problems {
 		t.Row("problem", problem)
 	}
@@ -123,4 +123,12 @@ func showMirrorTopics(w io.Writer, topics []apitypes.MirrorTopic) error {
 			x.State, x.LagRecords, mirrorLag(x.LagMs), x.LateRecords, x.Remark())
 	}
 	return t.Flush()
+}
+
+// describeMemory formats the memory of a mirror or a connector, which is a sum over the nodes that have answered.
+func describeMemory(bytes int64, missing []uint64) string {
+	if len(missing) == 0 {
+		return display.Size(bytes)
+	}
+	return "at least " + display.Size(bytes) + "; no answer from " + command.NameNodes(missing)
 }

@@ -35,6 +35,7 @@ func (a *app) connectionList() *cobra.Command {
 				return err
 			}
 			connections = slices.DeleteFunc(connections, func(x apitypes.Connection) bool { return protocol != "" && x.Protocol != protocol })
+			defer a.WarnIfPartial(&c, "connections")
 			return a.Show(connections, func(w io.Writer, wide bool) error { return writeConnections(w, connections, wide) })
 		},
 	}
@@ -74,6 +75,15 @@ func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool)
 	return t.Flush()
 }
 
+// connectionNotListed returns the error for a connection that the server's list lacks. node is 0 for any node.
+func connectionNotListed(node uint64, missing []uint64) error {
+	if node == 0 && len(missing) > 0 || slices.Contains(missing, node) {
+		return command.Hinted(fmt.Errorf("it was not found, but there is no answer from %s", command.NameNodes(missing)),
+			"try again when 'polylog cluster status' shows all nodes alive", command.ExitRefused)
+	}
+	return command.Hinted(errors.New("no open connection has this name"), "'polylog connection list' shows the open ones", command.ExitNotFound)
+}
+
 func (a *app) connectionClose() *cobra.Command {
 	var c command.APIClient
 	var node uint64
@@ -87,11 +97,7 @@ func (a *app) connectionClose() *cobra.Command {
 			}
 			return command.CheckThenApply(names, func(name string) error {
 				if !slices.ContainsFunc(open, func(x apitypes.Connection) bool { return x.Name == name && (node == 0 || x.Node == node) }) {
-					return command.ErrorAbout("connection", name, command.Hinted(
-						errors.New("no open connection has this name"),
-						"'polylog connection list' shows the open ones",
-						command.ExitNotFound,
-					))
+					return command.ErrorAbout("connection", name, connectionNotListed(node, c.Missing))
 				}
 				return nil
 			}, func(name string) error {

@@ -26,6 +26,7 @@ func (a *app) operationList() *cobra.Command {
 			if err := c.Ask(cmd.Context(), "GET", c.Path("operations", "", ""), nil, &operations); err != nil {
 				return err
 			}
+			defer a.WarnIfPartial(&c, "redrives")
 			return a.Show(operations, func(w io.Writer, _ bool) error {
 				t := command.NewTable(w, "ID", "NODE", "QUEUE", "TO", "STATE", "DONE", "TOTAL", "SKIPPED", "AGAIN", "ERROR")
 				for i := range operations {

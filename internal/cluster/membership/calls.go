@@ -7,15 +7,13 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Calls lets the parts of a server reach their counterparts on other nodes, for state that
-// lives in one process and not in a log: connections, direct replies, shovels. Calls are
-// never retried. The zero value knows no other nodes. All methods may be called from any
-// goroutine.
+// Calls is the rpc.Carrier of a node. The zero value knows no other nodes.
 type Calls struct {
 	manager  atomicptr.Pointer[Manager]
 	handlers sync.Map // by service: func([]byte) []byte
@@ -31,66 +29,79 @@ const callStream = math.MaxUint32
 // attached yet.
 func (c *Calls) Manager() *Manager { return atomicptr.Load(&c.manager) }
 
-// Handle registers a service's handler. For Ask it runs as a task of its own; for Tell
-// it runs in the order of arrival and must not block.
+// Handle implements rpc.Carrier.
 func (c *Calls) Handle(service string, handler func(body []byte) (answer []byte)) {
 	c.handlers.Store(service, handler)
 }
 
-// Tell sends a one-way message, and reports whether the node is connected.
+// Tell implements rpc.Carrier.
 func (c *Calls) Tell(node record.NodeID, service string, body []byte) bool {
 	return c.send(node, sayCall, 0, service, body)
 }
 
-// Ask returns a node's answer, which is empty if the node cannot be reached, does not have
-// the service, or does not answer within callTime.
-func (c *Calls) Ask(ctx context.Context, node record.NodeID, service string, body []byte) []byte {
-	if answers := c.askEach(ctx, []record.NodeID{node}, service, body); len(answers) > 0 {
-		return answers[0]
-	}
-	return nil
-}
-
-// AskAll asks all other nodes at once, and returns the answers that are not empty.
-func (c *Calls) AskAll(ctx context.Context, service string, body []byte) [][]byte {
+// Ask implements rpc.Carrier.
+func (c *Calls) Ask(ctx context.Context, node record.NodeID, service string, body []byte) rpc.Reply {
 	m := atomicptr.Load(&c.manager)
 	if m == nil {
-		return nil
-	}
-	var nodes []record.NodeID
-	for _, n := range m.members().Nodes() { // asking this node itself returns nothing
-		nodes = append(nodes, n.ID)
-	}
-	return c.askEach(ctx, nodes, service, body)
-}
-
-// askEach asks the given nodes at once, and returns the answers that are not empty.
-func (c *Calls) askEach(ctx context.Context, nodes []record.NodeID, service string, body []byte) (answers [][]byte) {
-	m := atomicptr.Load(&c.manager)
-	if m == nil {
-		return nil
+		return rpc.Reply{Node: node, Err: rpc.ErrUnreachable}
 	}
 	ctx, cancel := m.env.WithTimeout(ctx, callTime)
 	defer cancel()
-	asked := make([]*future[[]byte], 0, len(nodes))
-	first := c.last.Add(uint64(len(nodes))) - uint64(len(nodes)) + 1
-	for i, node := range nodes {
-		answer := newFuture[[]byte]()
-		c.waiting.Store(first+uint64(i), answer)
-		if c.send(node, sayCall, first+uint64(i), service, body) {
-			asked = append(asked, answer)
+	return c.finish(ctx, c.start(node, service, body))
+}
+
+// AskAll implements rpc.Carrier.
+func (c *Calls) AskAll(ctx context.Context, service string, body []byte) (replies []rpc.Reply) {
+	m := atomicptr.Load(&c.manager)
+	if m == nil {
+		return nil
+	}
+	var calls []pendingCall
+	for _, n := range m.members().Nodes() {
+		if n.ID == m.broker.NodeID() {
+			continue
 		}
+		// A silent node still gets the request, since only the way back may be cut.
+		call := c.start(n.ID, service, body)
+		call.unreachable = call.unreachable || m.Silent(n.ID)
+		calls = append(calls, call)
 	}
-	for _, answer := range asked {
-		m.env.Wait(ctx, answer.done)
-		if answer.arrived() && len(answer.value) > 0 {
-			answers = append(answers, answer.value)
-		}
+	ctx, cancel := m.env.WithTimeout(ctx, callTime)
+	defer cancel()
+	for _, call := range calls {
+		replies = append(replies, c.finish(ctx, call))
 	}
-	for i := range nodes {
-		c.waiting.Delete(first + uint64(i))
+	return replies
+}
+
+// pendingCall is a call between Calls.start and Calls.finish.
+type pendingCall struct {
+	node   record.NodeID
+	number uint64
+	answer *future[[]byte]
+	// unreachable is set if the answer is not worth waiting for.
+	unreachable bool
+}
+
+func (c *Calls) start(node record.NodeID, service string, body []byte) pendingCall {
+	call := pendingCall{node: node, number: c.last.Add(1), answer: newFuture[[]byte]()}
+	c.waiting.Store(call.number, call.answer)
+	call.unreachable = !c.send(node, sayCall, call.number, service, body)
+	return call
+}
+
+// finish waits for the answer until ctx is done.
+func (c *Calls) finish(ctx context.Context, call pendingCall) rpc.Reply {
+	defer c.waiting.Delete(call.number)
+	reason := rpc.ErrUnreachable
+	if !call.unreachable {
+		reason = rpc.ErrTimeout
+		c.Manager().env.Wait(ctx, call.answer.done)
 	}
-	return answers
+	if !call.answer.arrived() {
+		return rpc.Reply{Node: call.node, Err: reason}
+	}
+	return rpc.Reply{Node: call.node, Body: call.answer.value}
 }
 
 func (c *Calls) send(node record.NodeID, kind byte, number uint64, service string, body []byte) bool {

@@ -217,8 +217,8 @@ func New(o Options) *Manager {
 		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
 	})
 	atomicptr.Store(&m.diverged, new(o.Folder.DivergedNodes))
-	o.Calls.Handle(surveyService, m.serveSurvey)
-	o.Calls.Handle(recoverService, m.serveRecovery)
+	surveyService.Handle(o.Calls, m.serveSurvey)
+	recoverService.Handle(o.Calls, m.serveRecovery)
 	atomicptr.Store(&o.Calls.manager, m)
 	return m
 }

@@ -2,13 +2,13 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -28,10 +28,11 @@ type Backup interface {
 	Refill(ctx context.Context, g *replica.Group) error
 }
 
-// The services with which a node asks the others. Requests and answers are JSON.
-const (
-	surveyService  = "recovery.survey"   // a shard's id; the answer is a survivor
-	recoverService = "recovery.metadata" // a member.Recover; the answer is "" or an error's text
+var (
+	// surveyService asks a node what it has of a shard.
+	surveyService = rpc.JSONService[record.ShardID, survivor]("recovery.survey")
+	// recoverService asks the keeper to recover the metadata group. It answers with the reason for a refusal, or "".
+	recoverService = rpc.JSONService[member.Recover, string]("recovery.metadata")
 )
 
 // survivor is one node's answer to surveyService.
@@ -86,37 +87,37 @@ func (m *Manager) PlanRecovery(ctx context.Context, id record.ShardID) (*Recover
 	return r, err
 }
 
-// surveyAll returns the answers of all nodes, this one included.
+// surveyAll returns the answers of all nodes, this one included. findLost decides what a missing answer means.
 func (m *Manager) surveyAll(ctx context.Context, id record.ShardID) map[record.NodeID]*survivor {
-	request, _ := json.Marshal(id) // a number always encodes
+	all, _ := surveyService.AskAll(ctx, m.o.Calls, id)
+	if own, served := m.serveSurvey(id); served {
+		all = append(all, own)
+	}
 	answers := map[record.NodeID]*survivor{}
-	for _, text := range append(m.o.Calls.AskAll(ctx, surveyService, request), m.serveSurvey(request)) {
-		if a := new(survivor); json.Unmarshal(text, a) == nil {
-			answers[a.Node] = a
-		}
+	for i := range all {
+		answers[all[i].Node] = &all[i]
 	}
 	return answers
 }
 
-func (m *Manager) serveSurvey(request []byte) []byte {
-	var id record.ShardID
-	if !m.open.Load() || json.Unmarshal(request, &id) != nil || !slices.Contains(m.groups(), id) {
-		return nil
+func (m *Manager) serveSurvey(id record.ShardID) (_ survivor, served bool) {
+	if !m.open.Load() || !slices.Contains(m.groups(), id) {
+		return survivor{}, false
 	}
-	answer := newFuture[[]byte]()
+	answer := newFuture[*survivor]()
 	m.broker.Survey(id, func(s broker.Survivor, err error) {
-		var text []byte
-		if err == nil {
-			text, _ = json.Marshal(survivor{m.broker.NodeID(), s}) // numbers always encode
+		if err != nil {
+			answer.set(nil)
+			return
 		}
-		answer.set(text)
+		answer.set(&survivor{m.broker.NodeID(), s})
 	})
 	ctx, cancel := m.env.WithTimeout(context.Background(), callTime)
 	defer cancel()
-	if !m.env.Wait(ctx, answer.done) {
-		return nil
+	if !m.env.Wait(ctx, answer.done) || answer.value == nil {
+		return survivor{}, false
 	}
-	return answer.value
+	return *answer.value, true
 }
 
 // findLost sets Lost and AlsoLost. A node is lost if it should have a replica, and no node hears from it.
@@ -249,15 +250,15 @@ func (m *Manager) Recover(ctx context.Context, r *Recovery) error {
 
 // recoverMetadata tells the keeper directly, because nothing can be logged.
 func (m *Manager) recoverMetadata(ctx context.Context, cmd *member.Recover) error {
-	request, _ := json.Marshal(cmd) // numbers always encode
-	var answer []byte
-	if cmd.Keeper == m.broker.NodeID() {
-		answer = m.serveRecovery(request)
-	} else {
-		answer = m.o.Calls.Ask(ctx, cmd.Keeper, recoverService, request)
-	}
 	var refusal string
-	if json.Unmarshal(answer, &refusal) != nil {
+	var answered bool
+	if cmd.Keeper == m.broker.NodeID() {
+		refusal, answered = m.serveRecovery(*cmd)
+	} else {
+		answer, err := recoverService.Ask(ctx, m.o.Calls, cmd.Keeper, *cmd)
+		refusal, answered = answer, err == nil
+	}
+	if !answered {
 		return fmt.Errorf("%w: node %d has not answered: see 'polylog cluster status' there", replica.ErrUnknown, cmd.Keeper)
 	}
 	if refusal != "" {
@@ -266,21 +267,19 @@ func (m *Manager) recoverMetadata(ctx context.Context, cmd *member.Recover) erro
 	return nil
 }
 
-func (m *Manager) serveRecovery(request []byte) []byte {
-	cmd, refusal := new(member.Recover), ""
-	if !m.open.Load() || json.Unmarshal(request, cmd) != nil || cmd.Shard != record.MetadataShard || cmd.Keeper != m.broker.NodeID() {
-		return nil
+func (m *Manager) serveRecovery(cmd member.Recover) (refusal string, served bool) {
+	if !m.open.Load() || cmd.Shard != record.MetadataShard || cmd.Keeper != m.broker.NodeID() {
+		return "", false
 	}
 	// The entry changes the Raft group even if apply refuses the command, so it is tried beforehand.
-	err := m.members().CheckRecover(cmd)
+	err := m.members().CheckRecover(&cmd)
 	if err == nil {
-		err = m.recoverGroup(context.Background(), cmd) // a call from a peer has no context; a stop fails the command
+		err = m.recoverGroup(context.Background(), &cmd) // a call from a peer has no context; a stop fails the command
 	}
 	if err != nil {
 		refusal = err.Error()
 	}
-	answer, _ := json.Marshal(refusal) // a string always encodes
-	return answer
+	return refusal, true
 }
 
 func (m *Manager) recoverGroup(ctx context.Context, cmd *member.Recover) error {

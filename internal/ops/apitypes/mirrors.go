@@ -107,7 +107,8 @@ type Mirror struct {
 	HeldBack   []string     `json:"heldBackUsers,omitempty" yaml:"heldBackUsers,omitempty" doc:"Up to 100 users, or *, whose grants are held back by aclUsers."`
 	Items      *MirrorItems `json:"items,omitempty" yaml:"items,omitempty" doc:"The Redis strings and DynamoDB items of another Polylog."`
 
-	MemoryBytes int64 `json:"memoryBytes" yaml:"memoryBytes" doc:"The memory of the mirror's tasks, on all nodes."`
+	MemoryBytes  int64    `json:"memoryBytes" yaml:"memoryBytes" doc:"The memory of the mirror's tasks, on all nodes."`
+	MissingNodes []uint64 `json:"missingNodes,omitempty" yaml:"missingNodes,omitempty" doc:"The nodes that did not answer, and that memoryBytes leaves out."`
 
 	Problems []string       `json:"problems,omitempty" yaml:"problems,omitempty" doc:"Why the mirror has failed, or the errors that it is retrying."`
 	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty" doc:"What is not copied: up to 100 topics, up to 100 definitions, and the schemas."`

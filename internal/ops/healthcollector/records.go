@@ -2,18 +2,17 @@ package healthcollector
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// serviceReplicas takes no argument, and answers with a replicaReport as JSON.
-const serviceReplicas = "ops.replicas"
+var serviceReplicas = rpc.Service[rpc.None, replicaReport]{Name: "ops.replicas", Request: rpc.Empty, Answer: rpc.JSON[replicaReport]()}
 
 // maxReportedPartitions bounds replicaReport.Missing.
 const maxReportedPartitions = 1000
@@ -27,10 +26,7 @@ type replicaReport struct {
 
 // ServeReplicas lets the other nodes of the cluster check this node's replicas.
 func ServeReplicas(n ops.Node) {
-	n.Calls().Handle(serviceReplicas, func([]byte) []byte {
-		text, _ := json.Marshal(checkOwnReplicas(context.Background(), n.Broker())) // plain structs always encode
-		return text
-	})
+	serviceReplicas.Handle(n.Calls(), func(rpc.None) (replicaReport, bool) { return checkOwnReplicas(context.Background(), n.Broker()), true })
 }
 
 func checkOwnReplicas(ctx context.Context, b *broker.Broker) replicaReport {
@@ -41,14 +37,15 @@ func checkOwnReplicas(ctx context.Context, b *broker.Broker) replicaReport {
 }
 
 // askReplicas returns the report of a node, which is empty if the node cannot be asked.
-func askReplicas(ctx context.Context, n ops.Node, id record.NodeID) (r replicaReport) {
+func askReplicas(ctx context.Context, n ops.Node, id record.NodeID) replicaReport {
 	b := n.Broker()
 	if id == b.NodeID() {
 		return checkOwnReplicas(ctx, b)
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
-	if json.Unmarshal(n.Calls().Ask(ctx, id, serviceReplicas, nil), &r) != nil {
+	r, err := serviceReplicas.Ask(ctx, n.Calls(), id, rpc.None{})
+	if err != nil {
 		return replicaReport{}
 	}
 	return r

@@ -51,7 +51,7 @@ func DescribeMirror(ctx context.Context, n ops.Node, s *mirror.Status) *apitypes
 			Topics: spec.Topics, Groups: spec.Groups, FillGroups: spec.FillGroups, ACLs: spec.ACLs, ACLUsers: spec.ACLUsers,
 			RetentionMs: spec.RetentionMs, BytesPerSecond: spec.BytesPerSecond, IntervalMs: spec.Interval().Milliseconds(),
 		},
-		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack, MemoryBytes: usage.Total(),
+		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack, MemoryBytes: usage.Total(), MissingNodes: usage.Missing.Nodes(),
 		Problems: s.Problems, Skipped: SkippedTopics(s.Skipped), Topics: DescribeMirrorTopics(s.Topics, s.Job.State),
 		Switched: s.Finished, Jobs: SummarizeJobs(InactiveJobsFrom(n.Broker(), spec.Source.Cluster)),
 	}

@@ -3,13 +3,13 @@ package productioncheck
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -19,8 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// serviceSetup is answered with a nodeSetup as JSON.
-const serviceSetup = "ops.setup"
+var serviceSetup = rpc.Service[rpc.None, nodeSetup]{Name: "ops.setup", Request: rpc.Empty, Answer: rpc.JSON[nodeSetup]()}
 
 const (
 	// minOpenFiles allows about 13,000 connections, and is above the usual defaults of shells.
@@ -48,10 +47,7 @@ type nodeSetup struct {
 
 // ServeSetup lets the other nodes of the cluster include this node in a production check.
 func ServeSetup(n ops.Node) {
-	n.Calls().Handle(serviceSetup, func([]byte) []byte {
-		text, _ := json.Marshal(localSetup(n)) // plain structs always encode
-		return text
-	})
+	serviceSetup.Handle(n.Calls(), func(rpc.None) (nodeSetup, bool) { return localSetup(n), true })
 }
 
 func localSetup(n ops.Node) nodeSetup {
@@ -95,13 +91,8 @@ func plaintextSettings(listeners []ops.Listener) (settings []string) {
 
 // gatherSetups returns the setups of this node and of the others that answer, by id.
 func gatherSetups(ctx context.Context, n ops.Node) []nodeSetup {
-	all := []nodeSetup{localSetup(n)}
-	for _, text := range n.Calls().AskAll(ctx, serviceSetup, nil) {
-		var s nodeSetup
-		if json.Unmarshal(text, &s) == nil { // otherwise the node is reported as missing
-			all = append(all, s)
-		}
-	}
+	all, _ := serviceSetup.AskAll(ctx, n.Calls(), rpc.None{}) // review.missingNodes reports every member without a setup
+	all = append(all, localSetup(n))
 	slices.SortFunc(all, func(a, b nodeSetup) int { return cmp.Compare(a.Node, b.Node) })
 	return all
 }

@@ -2,39 +2,40 @@ package rabbit
 
 import (
 	"context"
-	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 )
 
-// Cluster reaches the servers of other nodes. *membership.Calls implements it and
-// documents the methods.
-type Cluster interface {
-	Handle(service string, handler func(body []byte) (answer []byte))
-	Tell(node record.NodeID, service string, body []byte) bool
-	Ask(ctx context.Context, node record.NodeID, service string, body []byte) []byte
-	AskAll(ctx context.Context, service string, body []byte) [][]byte
-}
-
-// noCluster is the Cluster of a standalone server.
-type noCluster struct{}
-
-func (noCluster) Handle(string, func([]byte) []byte)                        {}
-func (noCluster) Tell(record.NodeID, string, []byte) bool                   { return false }
-func (noCluster) Ask(context.Context, record.NodeID, string, []byte) []byte { return nil }
-func (noCluster) AskAll(context.Context, string, []byte) [][]byte           { return nil }
+// serviceReply is a one-way message with a reply address, properties, a body, and any sections.
+const serviceReply = "amqp.reply"
 
 // The services that the nodes' servers call on each other.
-const (
-	serviceReply       = "amqp.reply"       // request: reply address, properties, body, and any sections
-	serviceReplier     = "amqp.replier"     // request: a reply address; answered if the address is in use
-	serviceConnections = "amqp.connections" // answered with []ConnectionInfo as JSON
-	serviceClose       = "amqp.close"       // name, a zero byte, reason; answered if the connection exists
-	serviceEndVhost    = "amqp.end-vhost"
-	serviceEndUser     = "amqp.end-user"
+var (
+	// serviceReplier reports whether a reply address is in use.
+	serviceReplier     = rpc.Service[string, bool]{Name: "amqp.replier", Request: rpc.Text, Answer: rpc.Flag}
+	serviceConnections = rpc.Service[rpc.None, []ConnectionInfo]{
+		Name: "amqp.connections", Request: rpc.Empty, Answer: rpc.JSON[[]ConnectionInfo](),
+	}
+	// serviceClose reports whether the connection existed.
+	serviceClose = rpc.Service[closeRequest, bool]{
+		Name: "amqp.close", Request: rpc.Codec[closeRequest]{Encode: closeRequest.encode, Decode: decodeCloseRequest}, Answer: rpc.Flag,
+	}
+	serviceEndVhost = rpc.Service[string, rpc.None]{Name: "amqp.end-vhost", Request: rpc.Text, Answer: rpc.Empty}
+	serviceEndUser  = rpc.Service[string, rpc.None]{Name: "amqp.end-user", Request: rpc.Text, Answer: rpc.Empty}
 )
+
+// closeRequest asks a node to close one of its connections.
+type closeRequest struct{ name, reason string }
+
+func (r closeRequest) encode() []byte { return []byte(r.name + "\x00" + r.reason) }
+
+func decodeCloseRequest(body []byte) (closeRequest, error) {
+	name, reason, _ := strings.Cut(string(body), "\x00")
+	return closeRequest{name, reason}, nil
+}
 
 // describeTime bounds how long connections may take to describe themselves to another node.
 const describeTime = time.Second
@@ -42,65 +43,61 @@ const describeTime = time.Second
 // serveCluster answers the servers of other nodes.
 func (s *Server) serveCluster() {
 	c := s.opts.Cluster
-	answerIf := func(yes bool) []byte {
-		if yes {
-			return []byte{1}
-		}
-		return nil
-	}
 	c.Handle(serviceReply, func(b []byte) []byte { s.replyArrived(b); return nil })
-	c.Handle(serviceReplier, func(address []byte) []byte { return answerIf(s.replies.find(address) != nil) })
-	c.Handle(serviceEndVhost, func(name []byte) []byte { s.endVhost(string(name)); return nil })
-	c.Handle(serviceEndUser, func(name []byte) []byte { s.endUser(string(name)); return nil })
-	c.Handle(serviceClose, func(b []byte) []byte {
-		name, reason, _ := strings.Cut(string(b), "\x00")
-		return answerIf(s.closeConnection(name, reason))
+	serviceReplier.Handle(c, func(address string) (bool, bool) { return s.replies.find([]byte(address)) != nil, true })
+	serviceClose.Handle(c, func(r closeRequest) (bool, bool) { return s.CloseLocalConnection(r.name, r.reason), true })
+	serviceEndVhost.Handle(c, func(vhost string) (rpc.None, bool) {
+		s.endVhost(vhost)
+		return rpc.None{}, true
 	})
-	c.Handle(serviceConnections, func([]byte) []byte {
+	serviceEndUser.Handle(c, func(user string) (rpc.None, bool) {
+		s.endUser(user)
+		return rpc.None{}, true
+	})
+	serviceConnections.Handle(c, func(rpc.None) ([]ConnectionInfo, bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), describeTime)
 		defer cancel()
-		text, err := json.Marshal(s.Connections(ctx))
-		if err != nil {
-			s.opts.Logger.Warn("listing connections for another node", "error", err)
-		}
-		return text
+		return s.Connections(ctx), true
 	})
 }
 
-// ClusterConnections returns the connections of all nodes that respond.
-func (s *Server) ClusterConnections(ctx context.Context) []ConnectionInfo {
+// ClusterConnections returns the connections of all nodes that answer, and names the other nodes.
+func (s *Server) ClusterConnections(ctx context.Context) ([]ConnectionInfo, rpc.Missing) {
 	all := s.Connections(ctx)
-	for _, text := range s.opts.Cluster.AskAll(context.WithoutCancel(ctx), serviceConnections, nil) {
-		var theirs []ConnectionInfo
-		if err := json.Unmarshal(text, &theirs); err != nil {
-			s.opts.Logger.Warn("reading the connections of another node", "error", err)
+	answers, missing := serviceConnections.AskAll(context.WithoutCancel(ctx), s.opts.Cluster, rpc.None{})
+	for _, c := range slices.Concat(answers...) {
+		if c.Protocol == "" { // a node of version 1.0
+			c.Protocol, c.Listener = "AMQP 0-9-1", "amqp"
 		}
-		for i := range theirs {
-			if c := &theirs[i]; c.Protocol == "" { // a node of version 1.0
-				c.Protocol, c.Listener = "AMQP 0-9-1", "amqp"
-			}
-		}
-		all = append(all, theirs...)
+		all = append(all, c)
 	}
-	return sorted(all)
+	return sorted(all), missing
 }
 
 // CloseConnection closes the connection of this name at any node, and tells its client the reason. It
-// reports whether the connection existed.
-func (s *Server) CloseConnection(name, reason string) bool {
-	return s.closeConnection(name, reason) || len(s.opts.Cluster.AskAll(context.Background(), serviceClose, []byte(name+"\x00"+reason))) > 0
+// reports whether it found the connection. If not, one of the missing nodes may have it.
+func (s *Server) CloseConnection(name, reason string) (found bool, _ rpc.Missing) {
+	if s.CloseLocalConnection(name, reason) {
+		return true, nil
+	}
+	closed, missing := serviceClose.AskAll(context.Background(), s.opts.Cluster, closeRequest{name, reason})
+	return slices.Contains(closed, true), missing
 }
 
 // EndVhost closes, at all nodes, the connections to a vhost that was deleted.
 func (s *Server) EndVhost(vhost string) {
 	s.endVhost(vhost)
-	s.opts.Cluster.AskAll(context.Background(), serviceEndVhost, []byte(vhost))
+	if _, missing := serviceEndVhost.AskAll(context.Background(), s.opts.Cluster, vhost); len(missing) > 0 {
+		s.opts.Logger.Warn("connections to a deleted vhost may stay open at nodes that did not answer", "vhost", vhost, "nodes", missing.String())
+	}
 }
 
 // EndUser closes, at all nodes, the connections of a user who was deleted.
 func (s *Server) EndUser(user string) {
 	s.endUser(user)
-	s.opts.Cluster.AskAll(context.Background(), serviceEndUser, []byte(user))
+	if _, missing := serviceEndUser.AskAll(context.Background(), s.opts.Cluster, user); len(missing) > 0 {
+		s.opts.Logger.Warn("connections of a deleted user may stay open at nodes that did not answer", "user", user, "nodes", missing.String())
+	}
 }
 
 // CloseOnLapse closes all connections whenever the other nodes consider this node failed, so

@@ -139,9 +139,9 @@ func NodeName(b *broker.Broker) string { return NameOfNode(b.NodeID()) }
 // NameOfNode is like NodeName, for any node ID.
 func NameOfNode(id record.NodeID) string { return fmt.Sprintf("polylog@node-%d", id) }
 
-// closeConnection closes the connection of this name at this node. It reports whether
+// CloseLocalConnection closes the connection of this name at this node. It reports whether
 // the connection existed.
-func (s *Server) closeConnection(name, reason string) bool {
+func (s *Server) CloseLocalConnection(name, reason string) bool {
 	for _, c := range s.open() {
 		if c.name() == name {
 			c.client.Post(func() { c.client.ForceClose(reason) })

@@ -107,7 +107,8 @@ func (ch *Channel) HasReplier(address []byte) (has bool) {
 	}
 	ch.await(func(done func()) {
 		go func() {
-			has = len(ch.server.opts.Cluster.Ask(context.Background(), replyNode(address), serviceReplier, address)) > 0
+			// A reply could not reach a node that does not answer either, so an error counts as no.
+			has, _ = serviceReplier.Ask(context.Background(), ch.server.opts.Cluster, replyNode(address), string(address))
 			done()
 		}()
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
@@ -38,7 +39,7 @@ type Options struct {
 	// its own budget.
 	Budget *budget.Budget
 	// Cluster reaches the other nodes; nil for a standalone server.
-	Cluster Cluster
+	Cluster rpc.Carrier
 	// Clock tells the time that is written into messages.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
@@ -83,7 +84,7 @@ func New(opts Options) *Server {
 		opts.Logger = slog.Default()
 	}
 	if opts.Cluster == nil {
-		opts.Cluster = noCluster{}
+		opts.Cluster = rpc.Alone{}
 	}
 	if opts.Clock == nil {
 		opts.Clock = clock.System()

@@ -8,29 +8,33 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // Messages have the same order in all queues only if one node publishes them. The other nodes therefore forward a FIFO
 // topic's messages to that node, after they have checked the caller's permission (ADR 62).
 
-// Cluster reaches the other nodes; see membership.Calls.
-type Cluster interface {
-	Handle(service string, handler func(body []byte) (answer []byte))
-	Ask(ctx context.Context, node record.NodeID, service string, body []byte) []byte
+// publishService answers with one outcome for each entry. A node that does not order the topic's messages does not serve it.
+var publishService = rpc.Service[*forwarded, []outcome]{
+	Name:    "sns.publish",
+	Request: rpc.Codec[*forwarded]{Encode: (*forwarded).encode, Decode: decodeForwarded},
+	Answer:  rpc.Codec[[]outcome]{Encode: encodeOutcomes, Decode: decodeOutcomes},
 }
-
-// publishService takes a forwarded, and answers with its outcomes.
-const publishService = "sns.publish"
 
 // forwarded is the messages of one request.
 type forwarded struct {
 	tenant, topic string
 	id            route.ID
 	entries       []pendingEntry
+}
+
+// outcome is the result of one forwarded entry.
+type outcome struct {
+	err                       error
+	messageID, sequenceNumber string
 }
 
 // publishAll publishes the entries that have no error yet, and sets their outcomes. After an error, any of them may
@@ -43,11 +47,13 @@ func (r *request) publishAll(entries []pendingEntry) error {
 			publishHere(r.Broker, r.topic.Exchange, entries, r.Call)
 			return nil
 		}
-		x := forwarded{r.topic.Tenant, r.topic.Name, r.topic.ID, entries}
-		if answer := r.Cluster.Ask(r.Context, leader, publishService, codec.AppendFields(nil, x.fields)); len(answer) > 0 {
-			in := codec.NewReader(answer)
-			in.Fields(x.outcomes)
-			return in.Close()
+		x := &forwarded{r.topic.Tenant, r.topic.Name, r.topic.ID, entries}
+		if outcomes, err := publishService.Ask(r.Context, r.Cluster, leader, x); err == nil && len(outcomes) == len(entries) {
+			for i, o := range outcomes {
+				e := &entries[i]
+				e.err, e.result.MessageID, e.result.SequenceNumber = o.err, o.messageID, o.sequenceNumber
+			}
+			return nil
 		}
 		if err := r.AdmitChange(home); err != nil {
 			return err
@@ -57,25 +63,34 @@ func (r *request) publishAll(entries []pendingEntry) error {
 }
 
 // ServeForwarded publishes the messages that other nodes forward. A node needs that even if it has no SNS listener.
-func ServeForwarded(b *broker.Broker, c Cluster) {
-	c.Handle(publishService, func(body []byte) []byte {
-		var x forwarded
-		in := codec.NewReader(body)
-		in.Fields(x.fields)
+func ServeForwarded(b *broker.Broker, c rpc.Carrier) {
+	publishService.Handle(c, func(x *forwarded) (outcomes []outcome, served bool) {
 		var topic *sns.Topic
 		found, _ := b.Lookup(func() bool { topic = b.SNS.Topic(x.tenant, x.topic); return topic != nil && topic.ID == x.id })
-		if in.Close() != nil || !found {
-			return nil
+		if !found {
+			return nil, false
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), shard.MaxDelay)
 		defer cancel()
 		b.AwaitAccepting(ctx)
 		if _, _, elsewhere := b.SNS.PublishingNode(topic.Exchange); elsewhere {
-			return nil
+			return nil, false
 		}
 		publishHere(b, topic.Exchange, x.entries, shard.ClientOf(ctx))
-		return codec.AppendFields(nil, x.outcomes)
+		for i := range x.entries {
+			e := &x.entries[i]
+			outcomes = append(outcomes, outcome{e.err, e.result.MessageID, e.result.SequenceNumber})
+		}
+		return outcomes, true
 	})
+}
+
+func (x *forwarded) encode() []byte { return codec.AppendFields(nil, x.fields) }
+
+func decodeForwarded(body []byte) (*forwarded, error) {
+	x, in := new(forwarded), codec.NewReader(body)
+	in.Fields(x.fields)
+	return x, in.Close()
 }
 
 func (x *forwarded) fields(f *codec.Fields) {
@@ -104,13 +119,28 @@ func (x *forwarded) fields(f *codec.Fields) {
 	})
 }
 
-func (x *forwarded) outcomes(f *codec.Fields) {
-	for i := range x.entries {
-		e := &x.entries[i]
-		errorFields(f, &e.err)
-		f.String(&e.result.MessageID)
-		f.String(&e.result.SequenceNumber)
+// encodeOutcomes writes no count, because the caller knows it.
+func encodeOutcomes(outcomes []outcome) (body []byte) {
+	for i := range outcomes {
+		body = codec.AppendFields(body, outcomes[i].fields)
 	}
+	return body
+}
+
+func decodeOutcomes(body []byte) (outcomes []outcome, _ error) {
+	in := codec.NewReader(body)
+	for in.Len() > 0 && in.Err() == nil && len(outcomes) < maxBatch {
+		var o outcome
+		in.Fields(o.fields)
+		outcomes = append(outcomes, o)
+	}
+	return outcomes, in.Close()
+}
+
+func (o *outcome) fields(f *codec.Fields) {
+	errorFields(f, &o.err)
+	f.String(&o.messageID)
+	f.String(&o.sequenceNumber)
 }
 
 // errorFields is an error, which may be nil, as the client will see it. An unexpected one keeps only its text, for the log.

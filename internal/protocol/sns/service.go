@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -20,7 +21,7 @@ type Options struct {
 	Broker *broker.Broker
 	Access aws.Authorizer
 	// Cluster may be nil if the broker is in no cluster.
-	Cluster Cluster
+	Cluster rpc.Carrier
 }
 
 // New returns the service.

@@ -181,7 +181,8 @@ func startWithTeam(t *testing.T) (n *node, redrive string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return n, o.Operations(t.Context())[0].ID
+	operations, _ := o.Operations(t.Context())
+	return n, operations[0].ID
 }
 
 // TestRoutesNeedTheRightsOfTheirObjects asks as the users who must be refused first. The team's own

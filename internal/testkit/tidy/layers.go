@@ -46,7 +46,7 @@ var layers = []layer{
 		"internal/lib/kafkaconfig", "internal/lib/filterpolicy",
 	}},
 	{folder: "internal/broker", order: []string{"shard deadletter guard", "sqsmessage ignored", "*", "sns mqttstore", "."}},
-	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
+	{folder: "internal/cluster", order: []string{"transport backup rpc", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws rabbit", "*"}},
 	{folder: "internal/bridge", order: []string{"secret", "job link", "*"}},

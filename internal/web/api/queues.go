@@ -27,7 +27,7 @@ func queueRoutes() []endpoint {
 		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue).
 			needs("read on the queue and write on the destination"),
 		withResult("GET /v1/operations", "List the running and recent redrives of all nodes", listOperations).
-			needs("read on a redrive's queue for it to be listed"),
+			mayBePartial().needs("read on a redrive's queue for it to be listed"),
 		plain("POST /v1/operations/{name}/pause", "Pause a redrive", setOperationState(apitypes.OperationPaused)).
 			needs("read on the redrive's queue"),
 		plain("POST /v1/operations/{name}/resume", "Resume a redrive", setOperationState(apitypes.OperationRunning)).
@@ -87,7 +87,11 @@ func redriveQueue(c *call, r apitypes.Redrive) (apitypes.Count, error) {
 	return apitypes.Count{Messages: n}, err
 }
 
-func listOperations(c *call) ([]apitypes.Operation, error) { return c.ops.Operations(c.Context()), nil }
+func listOperations(c *call) ([]apitypes.Operation, error) {
+	all, missing := c.ops.Operations(c.Context())
+	apitypes.SetMissingNodes(c.w.Header().Set, missing.Nodes())
+	return all, nil
+}
 
 func setOperationState(state string) func(*call) error {
 	return func(c *call) error { return c.ops.SetOperationState(c.Context(), c.name(), state) }

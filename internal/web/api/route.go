@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // allRoutes returns the table of routes, from which both the handlers and the OpenAPI document
@@ -125,6 +126,14 @@ func (r endpoint) needs(rights string) endpoint {
 // alsoBeforeReady opens the route at a node that waits for its cluster; see admit.
 func (r endpoint) alsoBeforeReady() endpoint {
 	r.beforeReady = true
+	return r
+}
+
+// mayBePartial documents the header of a list that is collected from all nodes.
+func (r endpoint) mayBePartial() endpoint {
+	r.responseHeaders = []parameter{
+		textParam(apitypes.MissingNodesHeader, "Set if the list lacks the entries of nodes that did not answer: their ids, separated by commas."),
+	}
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/topics"
@@ -35,17 +36,19 @@ type connectionsPage struct {
 	Ports []port
 	// Cluster is set if there are several nodes.
 	Cluster bool
+	// Missing lists the nodes whose connections are unknown.
+	Missing rpc.Missing
 	// PubSub has the Redis channels with the most subscribers, of ChannelCount in all.
 	PubSub       *apitypes.Channels
 	ChannelCount int
 }
 
 func connections(q *request) (*view, error) {
-	list, err := q.ops.Connections(q.Context())
+	list, missing, err := q.ops.Connections(q.Context())
 	if err != nil {
 		return nil, err
 	}
-	p, titles := &connectionsPage{Cluster: ops.FactsOf(q.c.node).Nodes > 1}, map[string]string{}
+	p, titles := &connectionsPage{Cluster: ops.FactsOf(q.c.node).Nodes > 1, Missing: missing}, map[string]string{}
 	for _, protocol := range q.c.node.Protocols() {
 		titles[protocol.Name] = protocol.Title
 	}

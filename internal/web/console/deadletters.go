@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,7 +27,8 @@ type deadPage struct {
 	Find       string
 	Looked     int // records scanned, if the scan was partial
 	Operations []operationView
-	To         []string // the possible redrive destinations
+	Missing    rpc.Missing // the nodes whose operations are unknown
+	To         []string    // the possible redrive destinations
 	Fresh      int
 	Denied     bool
 	Limits     []string      // the queues that remove dead letters by themselves, each with its limit
@@ -40,7 +42,8 @@ func (q *request) mayLook(name string) error { return q.may(access.Describe, acc
 func (q *request) mayRead(name string) error { return q.may(access.Consume, access.Topic, name) }
 
 func deadLetters(q *request) (*view, error) {
-	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Operations: q.operationViews(), Shares: q.c.history.shareDeadLetters(q)}
+	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Shares: q.c.history.shareDeadLetters(q)}
+	p.Operations, p.Missing = q.operationViews()
 	q.findSilent()
 	var newest []*dead
 	for _, t := range q.c.history.targets(q) {

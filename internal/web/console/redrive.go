@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -24,15 +25,15 @@ type operationView struct {
 }
 
 // operationViews returns the running operations of the request's vhost, the recent operations that had failures, and
-// the newest operation.
-func (q *request) operationViews() (all []operationView) {
-	operations := q.ops.Operations(q.Context())
+// the newest operation. It also names the nodes that have not answered.
+func (q *request) operationViews() (all []operationView, _ rpc.Missing) {
+	operations, missing := q.ops.Operations(q.Context())
 	for i := range operations {
 		if v := newOperationView(&operations[i]); v.Running || v.Bad || i == 0 {
 			all = append(all, v)
 		}
 	}
-	return all
+	return all, missing
 }
 
 func newOperationView(op *apitypes.Operation) operationView {

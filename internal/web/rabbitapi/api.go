@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -231,6 +232,8 @@ type request struct {
 	user, host string
 	admin      bool
 	sees       bool // the user sees all vhosts, even without access to them
+	// missing lists the nodes that api.open had to leave out.
+	missing rpc.Missing
 }
 
 // guard authenticates and authorizes a request, and then handles it. It responds with 503 if

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -15,8 +16,8 @@ import (
 // links, which run on the metadata leader. The receiving node checks the login and the tags,
 // and forwards such requests.
 
-// service is the name under which nodes forward this API's requests to each other.
-const service = "management"
+// service carries this API's requests from one node to another.
+var service = rpc.JSONService[forwarded, *recorded]("management")
 
 // forwarded is a request that another node has authorized.
 type forwarded struct {
@@ -77,35 +78,31 @@ func (a *api) handle(apiRoute *apiRoute, q *request) {
 
 // forward sends a request to another node and returns that node's response, or nil if the node
 // did not respond.
-func (a *api) forward(q *request, node record.NodeID, pattern string, values map[string]string) (answer *recorded) {
-	text, err := json.Marshal(forwarded{pattern, q.r.URL.RequestURI(), q.user, values, q.admin, q.sees})
-	if err != nil || json.Unmarshal(a.node.Calls().Ask(q.r.Context(), node, service, text), &answer) != nil {
+func (a *api) forward(q *request, node record.NodeID, pattern string, values map[string]string) *recorded {
+	answer, err := service.Ask(q.r.Context(), a.node.Calls(), node, forwarded{pattern, q.r.URL.RequestURI(), q.user, values, q.admin, q.sees})
+	if err != nil {
 		return nil
 	}
 	return answer
 }
 
 // serveForwarded handles a request that another node has forwarded.
-func (a *api) serveForwarded(text []byte) []byte {
-	var f forwarded
-	if json.Unmarshal(text, &f) != nil || a.node.AMQP() == nil {
-		return nil
+func (a *api) serveForwarded(f forwarded) (_ *recorded, served bool) {
+	if a.node.AMQP() == nil {
+		return nil, false
 	}
 	method, _, _ := strings.Cut(f.Pattern, " ")
 	r, err := http.NewRequestWithContext(context.Background(), method, f.URL, http.NoBody)
 	i := slices.IndexFunc(routes, func(x apiRoute) bool { return x.pattern == f.Pattern })
 	if err != nil || i < 0 {
-		return nil
+		return nil, false
 	}
 	for name, value := range f.Values {
 		r.SetPathValue(name, value)
 	}
 	answer := &recorded{}
 	routes[i].handle(a, &request{w: answer, r: r, broker: a.node.Broker(), user: f.User, admin: f.Admin, sees: f.Sees})
-	if text, err = json.Marshal(answer); err != nil {
-		return nil
-	}
-	return text
+	return answer, true
 }
 
 // nodes describes all nodes. A node that does not respond is reported as not running.

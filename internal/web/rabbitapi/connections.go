@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/rpc"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
@@ -115,7 +116,7 @@ func (a *api) visible(q *request) []rabbit.ConnectionInfo {
 	u := q.broker.Metadata.User(q.user)
 	all := u != nil && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
 	vhost, user := q.r.PathValue("vhost"), q.r.PathValue("user")
-	return slices.DeleteFunc(a.open(q.r), func(c rabbit.ConnectionInfo) bool {
+	return slices.DeleteFunc(a.open(q), func(c rabbit.ConnectionInfo) bool {
 		return !all && c.User != q.user || vhost != "" && c.Vhost != vhost || user != "" && c.User != user
 	})
 }
@@ -136,8 +137,19 @@ func (a *api) theConnection(q *request) *rabbit.ConnectionInfo {
 			return &c
 		}
 	}
-	q.notFound()
+	q.noConnection(q.missing)
 	return nil
+}
+
+// noConnection responds that a connection was not found. A request to close it gets no 404 while a node is missing,
+// because its sender would conclude that the connection is gone.
+func (q *request) noConnection(missing rpc.Missing) {
+	if len(missing) == 0 || q.r.Method != http.MethodDelete {
+		q.notFound()
+		return
+	}
+	fail(q.w, http.StatusServiceUnavailable, "service_unavailable",
+		"the connection was not found, but there is no answer from "+missing.String())
 }
 
 func (a *api) connection(q *request) {
@@ -151,8 +163,8 @@ func (a *api) closeConnection(q *request) {
 	if c == nil {
 		return
 	}
-	if !a.node.AMQP().CloseConnection(c.Name, q.reason()) {
-		q.notFound()
+	if found, missing := a.node.AMQP().CloseConnection(c.Name, q.reason()); !found {
+		q.noConnection(missing)
 		return
 	}
 	q.w.WriteHeader(http.StatusNoContent)
@@ -294,7 +306,7 @@ type consumerInfo struct {
 // allConsumers returns the consumers in vhosts.
 func (a *api) allConsumers(q *request, vhosts []string) []consumerInfo {
 	list := []consumerInfo{}
-	for _, c := range a.open(q.r) {
+	for _, c := range a.open(q) {
 		if !slices.Contains(vhosts, c.Vhost) {
 			continue
 		}

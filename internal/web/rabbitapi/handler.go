@@ -19,7 +19,7 @@ type api struct {
 func New(n ops.Node) http.Handler {
 	a := &api{node: n, rates: sampler{node: n}}
 	n.Sampler().Subscribe(a.rates.tick)
-	n.Calls().Handle(service, a.serveForwarded)
+	service.Handle(n.Calls(), a.serveForwarded)
 	return http.HandlerFunc(a.serve)
 }
 

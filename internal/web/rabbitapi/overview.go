@@ -2,25 +2,29 @@ package rabbitapi
 
 import (
 	"context"
-	"net/http"
 	"runtime"
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
-// open describes the cluster's open AMQP connections.
-func (a *api) open(r *http.Request) []rabbit.ConnectionInfo {
+// open describes the cluster's open AMQP connections. It notes the nodes that have not answered in the request, and
+// in a header of the response.
+func (a *api) open(q *request) []rabbit.ConnectionInfo {
 	s := a.node.AMQP()
 	if s == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), askTime)
+	ctx, cancel := context.WithTimeout(q.r.Context(), askTime)
 	defer cancel()
-	return s.ClusterConnections(ctx)
+	all, missing := s.ClusterConnections(ctx)
+	q.missing = missing
+	apitypes.SetMissingNodes(q.w.Header().Set, missing.Nodes())
+	return all
 }
 
 // queueTotalsOf combines queue totals with their rates.
@@ -51,7 +55,7 @@ func (a *api) overview(q *request) {
 			objects["consumers"] += int(s.Consumers)
 		}
 	}
-	for _, c := range a.open(q.r) {
+	for _, c := range a.open(q) {
 		objects["connections"]++
 		objects["channels"] += len(c.Channels)
 	}

@@ -162,7 +162,8 @@ type Status struct {
 	Retries  int64         `json:"retries" doc:"The times that a task started again after a temporary error."`
 	Lost     int64         `json:"lost" doc:"The offsets that were deleted before the sink read them."`
 
-	MemoryBytes int64 `json:"memoryBytes" doc:"The memory of the connector's tasks, on all nodes."`
+	MemoryBytes  int64    `json:"memoryBytes" doc:"The memory of the connector's tasks, on all nodes."`
+	MissingNodes []uint64 `json:"missingNodes,omitempty" doc:"The nodes that did not answer, and that memoryBytes leaves out."`
 }
 
 // The results of Status.Summary besides the states.
