@@ -46,6 +46,9 @@ func TestListsNameANodeThatDoesNotAnswer(t *testing.T) {
 		}
 	}
 	expect("", http.StatusNotFound)
+	_, err := s.SQL().Execute("CREATE STREAM a (x INT) WITH (KAFKA_TOPIC='a', PARTITIONS=1, VALUE_FORMAT='JSON');" +
+		"CREATE STREAM b AS SELECT * FROM a EMIT CHANGES;")
+	check(t, err)
 
 	servers[3].Freeze()
 	defer servers[3].Thaw()
@@ -60,6 +63,10 @@ func TestListsNameANodeThatDoesNotAnswer(t *testing.T) {
 			return strings.Contains(body, "No answer from node 3 (unreachable)")
 		})
 	}
+	eventually(t, "SQL warns that a query's memory is incomplete", func() bool {
+		stdout, stderr, _ := s.CLI("", "sql", "-e", "SHOW QUERIES EXTENDED;")
+		return strings.Contains(stdout+stderr, "may be higher than shown, because there is no answer from node 3")
+	})
 	for command, succeeds := range map[string]bool{"connection list": true, "operation list": true, "connection close x": false} {
 		eventually(t, command+" names the node", func() bool {
 			_, stderr, code := s.CLI("", strings.Fields(command)...)

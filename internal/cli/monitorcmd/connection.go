@@ -81,7 +81,8 @@ func connectionNotListed(node uint64, missing []uint64) error {
 		return command.Hinted(fmt.Errorf("it was not found, but there is no answer from %s", command.NameNodes(missing)),
 			"try again when 'polylog cluster status' shows all nodes alive", command.ExitRefused)
 	}
-	return command.Hinted(errors.New("no open connection has this name"), "'polylog connection list' shows the open ones", command.ExitNotFound)
+	return command.Hinted(errors.New("no open connection has this name"),
+		"'polylog connection list' shows the open ones", command.ExitNotFound)
 }
 
 func (a *app) connectionClose() *cobra.Command {
