@@ -90,5 +90,8 @@ func (b *Broker) HandOver(id record.ShardID, to record.NodeID, done func(error))
 // SetForwarding is shard.Node.SetForwarding.
 func (b *Broker) SetForwarding(forwards bool) { b.node.SetForwarding(forwards) }
 
+// SetSheddingNodes is shard.Node.SetSheddingNodes.
+func (b *Broker) SetSheddingNodes(nodes []record.NodeID) { b.node.SetSheddingNodes(nodes) }
+
 // SetFullNodes names the nodes that lack disk space; see shard.Node.SetFullNodes.
 func (b *Broker) SetFullNodes(nodes []record.NodeID) { b.node.SetFullNodes(nodes) }

@@ -15,8 +15,8 @@ import (
 )
 
 // proxy represents another node's clients at the shard's leader, through local sessions
-// and consumers. After proxyTimeout without a connection it ends and releases their
-// leases. The shard's loop owns it.
+// and consumers. After proxyTimeout without a connection, or after the node has shed its clients, it
+// ends and releases their leases. The shard's loop owns it.
 type proxy struct {
 	q                  *shardQueues
 	from               record.NodeID
@@ -25,9 +25,10 @@ type proxy struct {
 	consumers          map[uint64]*remoteConsumer
 	receives           map[uint64]func()
 	clocks             []clockReading
-	// connChanges counts the connection's state changes. reattachDue is set while a request to
-	// reattach is scheduled. ended is set once the proxy has released its leases.
-	connChanges int
+	// absent is set while the node is disconnected or sheds its clients, and absences counts how often that began.
+	absent   bool
+	absences int
+	// reattachDue is set while a request to reattach is scheduled. ended is set once the proxy has released its leases.
 	reattachDue bool
 	ended       bool
 	// returned holds the calls that were answered with errStalled after the stall that ended at
@@ -97,7 +98,7 @@ func (q *shardQueues) attach(from record.NodeID, incarnation, round uint64, r *c
 			receives:    map[uint64]func(){},
 		}
 		q.proxies[from] = p
-		if !q.all.node.Connected(from) {
+		if !q.all.node.Connected(from) || q.all.node.Sheds(from) {
 			p.connectionChanged(false)
 		}
 	}
@@ -168,15 +169,19 @@ func (q *shardQueues) retainLeases(s *Session, ids []LeaseID) {
 
 // connectionChanged handles the connection to the proxy's node going up or down.
 func (p *proxy) connectionChanged(up bool) {
-	p.connChanges++
 	if up {
 		p.send(respReattach, 0, nil)
+	}
+	before := p.absent
+	p.absent = !up || p.q.all.node.Sheds(p.from)
+	if before || !p.absent {
 		return
 	}
-	breaks := p.connChanges
+	p.absences++
+	absence := p.absences
 	p.q.clock.AfterFunc(proxyTimeout, func() {
 		p.q.shard.Post(func() {
-			if p.connChanges == breaks {
+			if p.absent && p.absences == absence {
 				p.end()
 			}
 		})

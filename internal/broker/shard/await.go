@@ -35,8 +35,10 @@ type incomingAwait struct {
 const awaitTimeout = 5500 * time.Millisecond
 
 // AwaitMembers calls done when all other connected members of the group have applied an entry,
-// or after awaitTimeout. It must be called on the group's loop, and done runs there.
-func (m *Member) AwaitMembers(i record.Index, done func()) { m.awaitNodes(m.Others(), i, done) }
+// or after awaitTimeout. It does not wait for nodes without clients. It must be called on the group's loop, and done runs there.
+func (m *Member) AwaitMembers(i record.Index, done func()) {
+	m.awaitNodes(slices.DeleteFunc(slices.Clone(m.Others()), m.node.Sheds), i, done)
+}
 
 // awaitNodes is AwaitMembers for the given members.
 func (m *Member) awaitNodes(nodes []record.NodeID, i record.Index, done func()) {

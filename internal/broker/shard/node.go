@@ -68,23 +68,24 @@ type Transactions interface {
 type Node struct {
 	NodeOptions
 
-	background  workerPool
-	budget      *budget
-	health      *healthCache
-	closed      atomic.Bool
-	requested   atomic.Bool // see NoteRequest
-	links       atomicptr.Pointer[Links]
-	connected   sync.Map // record.NodeID to the monotonic time at which it connected
-	stalledAt   sync.Map // record.NodeID to the monotonic time at which its latest stall ended
-	incarnation atomic.Uint64
-	dedupKeys   atomic.Int64 // deduplication keys in all shards
-	elections   atomic.Int64 // elections won by this node
-	announcing  atomic.Bool  // set while the timer of startAnnouncing runs
-	fullNodes   atomicptr.Pointer[[]record.NodeID]
-	forwarding  atomic.Bool
-	randMu      sync.Mutex
-	level       featureLevel
-	queries     queries
+	background    workerPool
+	budget        *budget
+	health        *healthCache
+	closed        atomic.Bool
+	requested     atomic.Bool // see NoteRequest
+	links         atomicptr.Pointer[Links]
+	connected     sync.Map // record.NodeID to the monotonic time at which it connected
+	stalledAt     sync.Map // record.NodeID to the monotonic time at which its latest stall ended
+	incarnation   atomic.Uint64
+	dedupKeys     atomic.Int64 // deduplication keys in all shards
+	elections     atomic.Int64 // elections won by this node
+	announcing    atomic.Bool  // set while the timer of startAnnouncing runs
+	fullNodes     atomicptr.Pointer[[]record.NodeID]
+	forwarding    atomic.Bool
+	sheddingNodes atomicptr.Pointer[[]record.NodeID]
+	randMu        sync.Mutex
+	level         featureLevel
+	queries       queries
 
 	metadata *Member
 	shards   atomicptr.Pointer[shardSet]

@@ -33,7 +33,8 @@ func (n *Node) Connect(l Links, incarnation uint64) {
 // PeerHandler is a component that exchanges messages with its counterparts on other nodes.
 // Its methods are called on the shard's loop.
 type PeerHandler interface {
-	// PeerConnected reports a new or lost connection to a node. Earlier messages may be lost.
+	// PeerConnected reports a new or lost connection to a node. Earlier messages may be lost. It is also
+	// called when Node.Sheds has changed for that node.
 	PeerConnected(node record.NodeID, up bool)
 	// HandlePeerMessage handles a message from another node.
 	HandlePeerMessage(from record.NodeID, body []byte)

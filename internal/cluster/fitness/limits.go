@@ -12,6 +12,9 @@ const (
 	// that the peer is dead, if it is. It must also be short: after a cut between two nodes, leadership must move
 	// well before their requests time out at 4 s.
 	partialAfter = 900 * time.Millisecond
+	// hiccupLimit replaces partialAfter for a peer that has returned sooner than that, within hiccupMemory.
+	hiccupLimit  = 5 * time.Second
+	hiccupMemory = 10 * time.Minute
 
 	// A node sheds its clients once it has lacked a majority for shedAfter within shedWindow. With the 1.1 s that
 	// it takes to notice silence, that is longer than a network's usual hiccup, and lets clients move within 10 s.

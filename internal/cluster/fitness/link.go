@@ -15,6 +15,8 @@ type link struct {
 	// cuts are the gaps of the last outageWindow that have reached partialAfter, oldest first.
 	cuts []cut
 	poor probation
+	// hiccups holds when a cut from each peer last ended by itself within hiccupLimit.
+	hiccups map[record.NodeID]time.Time
 	// lagsSince is since when the node alone has been lagging, or zero.
 	lagsSince time.Time
 	behind    probation
@@ -27,13 +29,33 @@ type cut struct {
 }
 
 func (l *link) judge(s *Sample) Verdict {
-	partial := l.missing.update(s.Missed, s.At) >= partialAfter
+	partial := l.partlyCut(s)
 	delayed := func(p Peer) bool { return p.Verdict.Has(Delayed) }
 	if l.missesSeveral(s.At) || s.CommitDelay >= CommitLimit && !slices.ContainsFunc(s.Peers, delayed) {
 		l.poor.note(linked, s.At)
 	}
 	return PartialCut.If(partial) | Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |
 		LeftBehind.If(l.leftBehind(s))
+}
+
+// partlyCut updates the gaps, and reports whether one has lasted too long. A peer that loses packets is missed by one
+// healthy node after the other, each time briefly, and those nodes must not pass their shards around for that.
+func (l *link) partlyCut(s *Sample) (cut bool) {
+	for peer, began := range l.missing {
+		if age := s.At.Sub(began); age >= partialAfter && age < hiccupLimit && !slices.Contains(s.Missed, peer) {
+			l.hiccups[peer] = s.At
+		}
+	}
+	maps.DeleteFunc(l.hiccups, func(_ record.NodeID, at time.Time) bool { return s.At.Sub(at) > hiccupMemory })
+	l.missing.update(s.Missed, s.At)
+	for peer, began := range l.missing {
+		limit := partialAfter
+		if _, again := l.hiccups[peer]; again {
+			limit = hiccupLimit
+		}
+		cut = cut || s.At.Sub(began) >= limit
+	}
+	return cut
 }
 
 // missesSeveral records the current gaps, and reports whether a new one shows that this node is to blame. A healthy
@@ -64,7 +86,7 @@ func (l *link) leftBehind(s *Sample) bool {
 		l.lagsSince = time.Time{}
 	case l.lagsSince.IsZero():
 		l.lagsSince = s.At
-	case s.At.Sub(l.lagsSince) >= leftBehindAfter || l.behind.lasts(s.At):
+	case s.At.Sub(l.lagsSince) >= leftBehindAfter || l.behind.lasts(s.At) || l.poor.lasts(s.At):
 		l.behind.note(caughtUp, s.At)
 	}
 	return l.behind.lasts(s.At)

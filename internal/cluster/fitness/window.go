@@ -46,7 +46,9 @@ type Window struct {
 }
 
 // NewWindow returns a window without evidence.
-func NewWindow() *Window { return &Window{link: link{missing: gaps{}}} }
+func NewWindow() *Window {
+	return &Window{link: link{missing: gaps{}, hiccups: map[record.NodeID]time.Time{}}}
+}
 
 // Judge adds a sample and returns the verdict. It needs several samples a second, in the order of their times.
 func (w *Window) Judge(s *Sample) Verdict {

@@ -71,109 +71,121 @@ func (n *node) sample(c rune) *Sample {
 	return s
 }
 
+var scripts = []struct {
+	name         string
+	peer         Verdict
+	reasons      Verdict
+	script, want string
+}{
+	{
+		"a cut sheds, and its end admits at once", 0, sheds,
+		"xxxxxxxxxx..xxxx..",
+		"......####........",
+	},
+	{
+		"a cut of a few seconds sheds nobody", 0, sheds | Flapping,
+		"xxxxx.....",
+		"..........",
+	},
+	{
+		"nor does a pause, after which the connections seem silent", 0, sheds | Flapping,
+		"ppx..ppx..ppppppppppppx..",
+		".........................",
+	},
+	{
+		"nor a start that waits for the others", 0, sheds,
+		"ssssssssssx..",
+		".............",
+	},
+	{
+		"short contacts do not end an outage", 0, sheds,
+		"xx.xx.xx.xx.xx...............................",
+		".........###################################.",
+	},
+	{
+		"a flapping link must work for a while", 0, sheds,
+		"xxxx.xxxx............",
+		".......############..",
+	},
+	{
+		"unless no other node takes clients", NoMajority, sheds,
+		"xxxx.xxxx............",
+		".......##............",
+	},
+	{
+		"three outages are a flapping link", 0, Flapping,
+		"x.........x.........x...............................",
+		"....................###############################.",
+	},
+	{
+		"but not if the other nodes were down", 0, Flapping,
+		"dd...dd...dd...dd...",
+		"....................",
+	},
+	{
+		"a hung disk sheds", 0, sheds,
+		"hhhhhhhhhh..",
+		"......####..",
+	},
+	{
+		"unless all disks hang", StalledDisk, sheds,
+		"hhhhhhhhhh..",
+		"............",
+	},
+	{
+		"a node that alone lags sheds", 0, sheds,
+		"llllll.llllllllllll....",
+		"...............######..",
+	},
+	{
+		"but not if the cluster is overloaded", Lagging, sheds,
+		"llllllllllll..",
+		"..............",
+	},
+	{
+		"commits that alone are slow show a poor link", 0, PoorLink,
+		"cccc.cccccc.....",
+		".........#######",
+	},
+	{
+		"but not if those of another node are slow too", Delayed, PoorLink,
+		"cccccccc..",
+		"..........",
+	},
+	{
+		"so do repeated gaps to different peers", 0, PoorLink,
+		"22..22..33..",
+		".........###",
+	},
+	{
+		"but not to one peer, which may be to blame", 0, PoorLink,
+		"22..22..22..22..",
+		"................",
+	},
+	{
+		"once a peer has returned quickly, its gaps move no leader unless they last", 0, PartialCut,
+		"222..222..222222..",
+		".##............#..",
+	},
+	{
+		"a node with a poor link sheds as soon as it lags", 0, sheds,
+		"ccccccll....",
+		"......####..",
+	},
+	{
+		"each relapse doubles the wait before the node leads again", 0, Unsettled,
+		"hh............hh......................",
+		"############..######################..",
+	},
+	{
+		"an alarm keeps the load away for a while", 0, RecentAlarm,
+		"m................................",
+		"###############################..",
+	},
+}
+
 func TestVerdicts(t *testing.T) {
-	for _, c := range []struct {
-		name         string
-		peer         Verdict
-		reasons      Verdict
-		script, want string
-	}{
-		{
-			"a cut sheds, and its end admits at once", 0, sheds,
-			"xxxxxxxxxx..xxxx..",
-			"......####........",
-		},
-		{
-			"a cut of a few seconds sheds nobody", 0, sheds | Flapping,
-			"xxxxx.....",
-			"..........",
-		},
-		{
-			"nor does a pause, after which the connections seem silent", 0, sheds | Flapping,
-			"ppx..ppx..ppppppppppppx..",
-			".........................",
-		},
-		{
-			"nor a start that waits for the others", 0, sheds,
-			"ssssssssssx..",
-			".............",
-		},
-		{
-			"short contacts do not end an outage", 0, sheds,
-			"xx.xx.xx.xx.xx...............................",
-			".........###################################.",
-		},
-		{
-			"a flapping link must work for a while", 0, sheds,
-			"xxxx.xxxx............",
-			".......############..",
-		},
-		{
-			"unless no other node takes clients", NoMajority, sheds,
-			"xxxx.xxxx............",
-			".......##............",
-		},
-		{
-			"three outages are a flapping link", 0, Flapping,
-			"x.........x.........x...............................",
-			"....................###############################.",
-		},
-		{
-			"but not if the other nodes were down", 0, Flapping,
-			"dd...dd...dd...dd...",
-			"....................",
-		},
-		{
-			"a hung disk sheds", 0, sheds,
-			"hhhhhhhhhh..",
-			"......####..",
-		},
-		{
-			"unless all disks hang", StalledDisk, sheds,
-			"hhhhhhhhhh..",
-			"............",
-		},
-		{
-			"a node that alone lags sheds", 0, sheds,
-			"llllll.llllllllllll....",
-			"...............######..",
-		},
-		{
-			"but not if the cluster is overloaded", Lagging, sheds,
-			"llllllllllll..",
-			"..............",
-		},
-		{
-			"commits that alone are slow show a poor link", 0, PoorLink,
-			"cccc.cccccc.....",
-			".........#######",
-		},
-		{
-			"but not if those of another node are slow too", Delayed, PoorLink,
-			"cccccccc..",
-			"..........",
-		},
-		{
-			"so do repeated gaps to different peers", 0, PoorLink,
-			"22..22..33..",
-			".........###",
-		},
-		{
-			"but not to one peer, which may be to blame", 0, PoorLink,
-			"22..22..22..22..",
-			"................",
-		},
-		{
-			"each relapse doubles the wait before the node leads again", 0, Unsettled,
-			"hh............hh......................",
-			"############..######################..",
-		},
-		{
-			"an alarm keeps the load away for a while", 0, RecentAlarm,
-			"m................................",
-			"###############################..",
-		},
-	} {
+	for _, c := range scripts {
 		n := newNode()
 		n.peer.Verdict = c.peer
 		if got := n.run(c.script, c.reasons); got != c.want {

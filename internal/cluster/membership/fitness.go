@@ -78,6 +78,17 @@ func (m *Manager) judge(s *member.Snapshot, reaches []record.NodeID) (reported f
 	return v
 }
 
+// watchShedding tells the broker which other nodes have shed their clients.
+func (m *Manager) watchShedding() {
+	var shedding []record.NodeID
+	for _, id := range m.peerIDs {
+		if !m.reports.lastVerdict(id).Serves() {
+			shedding = append(shedding, id)
+		}
+	}
+	m.broker.SetSheddingNodes(shedding)
+}
+
 func (m *Manager) logVerdict(before, now fitness.Verdict) {
 	switch {
 	case !now.Serves() && before.Serves():
@@ -187,13 +198,13 @@ func (m *Manager) missedPeers(s *member.Snapshot, reaches []record.NodeID) []rec
 	own := report{Reaches: reaches}
 	var witnesses []*report
 	for _, other := range others {
-		if r := m.reports.get(other); r != nil && own.reaches(other) {
+		if r := m.reports.get(other); r != nil && own.reaches(other) && !s.IsGateway(other) && r.Verdict.Unready() == 0 {
 			witnesses = append(witnesses, r)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(m.peerIDs), func(id record.NodeID) bool {
 		return own.reaches(id) || !slices.ContainsFunc(witnesses, func(r *report) bool { return r.reaches(id) }) ||
-			m.reports.recurring(id).Has(fitness.Flapping|fitness.PoorLink)
+			m.reports.lastVerdict(id).Has(fitness.Flapping|fitness.PoorLink)
 	})
 }
 

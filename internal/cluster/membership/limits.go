@@ -34,8 +34,8 @@ const (
 	// unheardAfter is how long a node's connection may be silent; it corresponds to two missed
 	// heartbeats.
 	unheardAfter = 1100 * time.Millisecond
-	// recurringFor is how long after its last report a node that is gone still counts as flapping or crashing.
-	recurringFor = time.Minute
+	// verdictFor is how long the verdict of a node that comes and goes outlasts its last report.
+	verdictFor = time.Minute
 	// handOverRest is the pause after a failed leadership transfer.
 	handOverRest = 5 * time.Second
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.

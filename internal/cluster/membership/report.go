@@ -126,12 +126,12 @@ func (r *reports) put(from record.NodeID, got *report) {
 	}
 }
 
-// recurring returns the reasons that make a node come and go, also while it is gone.
-func (r *reports) recurring(id record.NodeID) fitness.Verdict {
+// lastVerdict returns a node's latest verdict, also for a while after its connection has ended.
+func (r *reports) lastVerdict(id record.NodeID) fitness.Verdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p := r.past[id]; p != nil && r.env.since(p.latest.at) < recurringFor {
-		return p.latest.Verdict & (fitness.Flapping | fitness.PoorLink | fitness.CrashLoop)
+	if p := r.past[id]; p != nil && r.env.since(p.latest.at) < verdictFor {
+		return p.latest.Verdict
 	}
 	return 0
 }

@@ -42,7 +42,8 @@ type NodeStatus struct {
 	State   State
 	Version string
 	Stalled int64 // ms
-	// Verdict is the verdict on its fitness. Of a node that cannot be reached, it has only recurring reasons.
+	// Verdict is the verdict on its fitness. Of a node that cannot be reached, it has only the reasons
+	// that make a node come and go.
 	Verdict fitness.Verdict
 	// WriteTime is the typical time of a write to its disk, 0 if unknown.
 	WriteTime time.Duration
@@ -247,7 +248,7 @@ func (m *Manager) describeNode(s *Status, n *NodeStatus) {
 	n.State = r.state()
 	n.Silent, _ = m.watch.of(n.ID, m.env.Now())
 	if r == nil {
-		n.Verdict = m.reports.recurring(n.ID)
+		n.Verdict = m.reports.lastVerdict(n.ID) & (fitness.Flapping | fitness.PoorLink | fitness.CrashLoop)
 		return
 	}
 	n.Version, n.Stalled, n.DiskUsed, n.DiskTotal = r.Version, r.Stalled, r.DiskUsed, r.DiskTotal
