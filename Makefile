@@ -225,6 +225,12 @@ scale: build ## real processes under all protocols: three nodes become nine and 
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	$(E2E) -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
 
+FAILOVER := $(CURDIR)/bin/failover
+failover: build $(KAFKA_JARS) ## how long clients wait while one node stays sick; FAULT=cut,loss SICK=leader CLIENTS=sqs,java choose: needs what chaos needs, a JDK, Maven and kcat
+	javac -proc:none -cp '$(abspath $(KAFKA_JARS))/*' -d $(FAILOVER)/classes test/failover/testdata/NumberedRecords.java
+	export CI=true; $(E2E) -timeout 0 -v ./failover -run TestFailover -lab $(FAILOVER)/$$(date +%F-%H%M%S) \
+	  -fault '$(FAULT)' -sick '$(SICK)' -clients '$(CLIENTS)' -java '$(FAILOVER)/classes:$(abspath $(KAFKA_JARS))/*'
+
 sim-large: ## 100 simulated nodes with 256 shards lose a rack, repair it and take ten new nodes
 	$(GO) run ./internal/testkit/sim/cmd/polylog-sim -scenario hundred-nodes
 

@@ -14,6 +14,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/polylog-mq/polylog/test/harness"
+	"github.com/polylog-mq/polylog/test/lab"
 )
 
 // queuesPerNode is how many queues belong to each node's client. The last one has a
@@ -51,7 +52,7 @@ func queueName(i int) string { return "queue-" + strconv.Itoa(i) }
 // machine.
 func urlOf(s *harness.Server) string {
 	if s.Machine.Namespace != "" {
-		return "amqp://" + labUser + "@" + s.Address("amqp")
+		return "amqp://" + lab.User + ":" + lab.Password + "@" + s.Address("amqp")
 	}
 	return s.AMQP()
 }

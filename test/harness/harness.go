@@ -111,10 +111,14 @@ func StartOn(t testing.TB, m Machine, dir string, flags ...string) *Server {
 	s := &Server{t: t, Machine: m, args: flags, dir: dir, bound: map[string]string{}, log: &tail{}}
 	t.Cleanup(func() {
 		s.Kill()
+		if m.LogFile != "" {
+			logged, _ := os.ReadFile(m.LogFile) // a server that never started has no log
+			_, _ = s.log.Write(logged)
+		}
 		if line := s.log.panicked(); line != "" {
 			t.Errorf("the server's log shows a panic: %s", line)
 		}
-		if t.Failed() {
+		if t.Failed() && m.LogFile == "" {
 			t.Logf("the server's log:\n%s", s.log.String())
 		}
 	})
@@ -177,6 +181,14 @@ func (s *Server) TryRestart() error {
 	s.cmd.Env = append(s.cmd.Env, s.Machine.Env...)
 	var said tail
 	s.cmd.Stderr = io.MultiWriter(s.log, &said)
+	if s.Machine.LogFile != "" {
+		file, err := os.OpenFile(s.Machine.LogFile, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+		if err != nil {
+			return fmt.Errorf("opening the server's log: %w", err)
+		}
+		defer file.Close()
+		s.cmd.Stderr = file
+	}
 	out, err := s.cmd.StdoutPipe()
 	if err != nil {
 		return fmt.Errorf("connecting to the server's output: %w", err)

@@ -14,6 +14,8 @@ type Machine struct {
 	Binary string
 	// Env holds more variables for the server, as NAME=VALUE.
 	Env []string
+	// LogFile is a file to which the server itself appends its log. Server.Log is then empty.
+	LogFile string
 }
 
 // command returns the binary with its arguments, ready to run on the server's machine.
