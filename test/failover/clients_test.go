@@ -185,7 +185,7 @@ func (s *session) receive(body string) {
 	s.progress()
 }
 
-// next waits until a new message is due, and returns its body. It returns false when the context ends.
+// next returns the body of the next message when that is due. It returns false when the context ends.
 func (s *session) next(ctx context.Context) (string, bool) {
 	for pause(ctx, sendInterval) {
 		if !s.w.stopped.Load() {

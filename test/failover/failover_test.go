@@ -181,43 +181,46 @@ func (s *session) String() string {
 	return fmt.Sprintf("the %s (last error: %v)", s.label, cmp.Or(s.lastProblem.Load(), any("none")))
 }
 
-// allowed returns the longest wait that a client may have.
-func (w *world) allowed(c client) time.Duration {
-	if w.fault.silent {
-		return promise + max(c.excused, silenceTimeout)
+// allowed returns the longest wait that a route's clients may have.
+func (w *world) allowed(r *route) time.Duration {
+	var excused time.Duration
+	if r.fromSick && !w.fault.keepsClients {
+		excused = r.client.excused
 	}
-	return promise + c.excused
+	if w.fault.silent {
+		excused = max(excused, silenceTimeout)
+	}
+	return promise + excused
 }
 
-// awaitService returns when each route has carried a message that was sent after mark, or has waited too long.
+// awaitService returns when every route has carried a message that was sent after mark, or when one has waited too long.
 func (w *world) awaitService(routes []*route, began, mark time.Time) {
-	for _, r := range routes {
-		for !r.flow.servedAfter(mark) {
-			if longer(r.flow.waits(began, time.Now())).Time > w.allowed(r.client)+overtime {
-				break
+	for pause(w.t.Context(), 100*time.Millisecond) {
+		waiting := slices.DeleteFunc(slices.Clone(routes), func(r *route) bool { return r.flow.servedAfter(mark) })
+		if len(waiting) == 0 {
+			return
+		}
+		for _, r := range waiting {
+			if longer(r.flow.waits(began, time.Now())).Time > w.allowed(r)+overtime {
+				return
 			}
-			if time.Since(mark) > 2*(w.allowed(r.client)+overtime) { // a producer that never reconnects adds no message to wait for
-				w.t.Errorf("no message is sent by %s", r.producer)
-				break
-			}
-			pause(w.t.Context(), 100*time.Millisecond)
 		}
 	}
 }
 
 // judgeWaits returns every client's longest wait, and fails the test for those that are too long.
 func (w *world) judgeWaits(routes []*route, began time.Time) (waits []clientWait) {
-	judge := func(s *session, measured clientWait) {
+	judge := func(r *route, s *session, measured clientWait) {
 		waits = append(waits, measured)
-		if measured.Wait.Time > w.allowed(s.client) {
+		if measured.Wait.Time > w.allowed(r) {
 			w.t.Errorf("a wait of %s s for %s", measured.Wait, s)
 		}
 	}
 	for _, r := range routes {
 		producer, consumer := r.flow.waits(began, time.Now())
-		judge(r.producer, clientWait{Client: r.client.name, AtSick: r.fromSick, Wait: producer})
+		judge(r, r.producer, clientWait{Client: r.client.name, AtSick: r.fromSick, Wait: producer})
 		if r.consumer != nil {
-			judge(r.consumer, clientWait{Client: r.client.name, Consumer: true, AtSick: !r.fromSick, Wait: consumer})
+			judge(r, r.consumer, clientWait{Client: r.client.name, Consumer: true, AtSick: !r.fromSick, Wait: consumer})
 		}
 	}
 	return waits

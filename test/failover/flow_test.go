@@ -103,6 +103,16 @@ func (f *flow) waits(began, now time.Time) (producer, consumer wait) {
 			consumer = longer(consumer, between(m.acknowledged, m.received))
 		}
 	}
+	// A producer whose connection has ended between two messages is waiting too, for a new one.
+	for i, m := range f.messages {
+		var next time.Time
+		if i+1 < len(f.messages) {
+			next = f.messages[i+1].acknowledged
+		}
+		if !m.acknowledged.IsZero() {
+			producer = longer(producer, between(m.acknowledged.Add(sendInterval), next))
+		}
+	}
 	return producer, consumer
 }
 
@@ -130,16 +140,17 @@ func TestWaitsAndLossesOfAFlow(t *testing.T) {
 		{at(105), at(106), at(108)},
 		{sent: at(109), acknowledged: at(110)},
 		{at(111), at(112), at(112)},
+		{at(115), at(117), at(117)}, // after a reconnection
 		{sent: at(119)},
 	}}
 	producer, consumer := f.waits(at(100), at(120))
-	if producer.String() != "4.0" || consumer.String() != ">10.0" {
+	if producer.String() != "4.5" || consumer.String() != ">10.0" {
 		t.Errorf("the producer has waited %s s and the consumer %s s", producer, consumer)
 	}
 	if !f.servedAfter(at(104)) || f.servedAfter(at(110)) {
 		t.Error("the flow is served up to its first missing message, and no further")
 	}
-	if numbers, acknowledged := f.missing(); len(numbers) != 1 || numbers[0] != 3 || acknowledged != 5 {
+	if numbers, acknowledged := f.missing(); len(numbers) != 1 || numbers[0] != 3 || acknowledged != 6 {
 		t.Errorf("%v of %d messages are missing", numbers, acknowledged)
 	}
 }
