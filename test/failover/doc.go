@@ -6,9 +6,12 @@
 //	producer that began at the sick node    ->  consumer that began at a healthy node
 //	producer that began at a healthy node   ->  consumer that began at the sick node
 //
-// A producer waits from its first attempt to send a message until the acknowledgement. A consumer waits from that
-// acknowledgement until it has the message. So a stuck producer does not count against its consumer, and the consumer
-// at the sick node always has messages to wait for. The sick node leads every flow's partition, unless it is a gateway.
+// A producer waits from when a message is due until its acknowledgement. A consumer waits from that acknowledgement
+// until it has the message. So a stuck producer does not count against its consumer, and a consumer at the sick node
+// waits for a producer that is elsewhere. The sick node leads every flow's partition, unless it is a gateway.
+//
+// Kafka's clients are given the address of one node. The others connect through a load balancer that follows the
+// Helm chart's readiness probe.
 //
 // Without flags, the test cuts the metadata's leader from its peers, which needs no privileges. `make failover` runs
 // every fault in the lab.

@@ -114,10 +114,10 @@ func runCase(t *testing.T, network *lab.Lab, f fault, role string, chosen []clie
 	w.balancer.release()
 	w.note("test", "the fault begins")
 	began := time.Now()
-	fault := f.inject(w)
-	undo := sync.OnceFunc(fault.undo)
+	injection := f.inject(w)
+	undo := sync.OnceFunc(injection.undo)
 	t.Cleanup(undo)
-	if err := within(promise, fault.inForce); err != nil {
+	if err := within(promise, injection.inForce); err != nil {
 		t.Fatalf("the fault has not come into force: %v", err)
 	}
 	inForce := time.Now()
@@ -127,7 +127,7 @@ func runCase(t *testing.T, network *lab.Lab, f fault, role string, chosen []clie
 	r.save(t, folder)
 	lasted := time.Since(began)
 	w.note("test", "the measurement ends")
-	if err := within(promise, fault.inForce); err != nil {
+	if err := within(promise, injection.inForce); err != nil {
 		t.Errorf("the fault was no longer in force when the clients had been served: %v", err)
 	}
 	for _, n := range w.nodes {
@@ -143,7 +143,7 @@ func runCase(t *testing.T, network *lab.Lab, f fault, role string, chosen []clie
 		w.sick.id, f.name, inForce.Sub(began).Seconds(), lasted.Seconds(), w.judgeLosses(routes), r.details(chosen))
 }
 
-// startClients returns when messages flow on every route, and the sick node leads what it was chosen for.
+// startClients returns when messages flow on every route, and every shard has its preferred leader.
 func (w *world) startClients(chosen []client) (routes []*route) {
 	for _, c := range chosen {
 		routes = append(routes, &route{client: c, flow: &flow{}, fromSick: true}, &route{client: c, flow: &flow{}})

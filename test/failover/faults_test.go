@@ -172,8 +172,9 @@ func (w *world) repeat(step func(context.Context)) (stop func()) {
 	}
 }
 
+// flap restores the link for long enough that the nodes make contact, but hardly for long enough to serve a request.
 func flap(w *world) injected {
-	const down, up = 4 * time.Second, 2 * time.Second
+	const down, up = 5 * time.Second, 700 * time.Millisecond
 	stop := w.repeat(func(ctx context.Context) {
 		w.dropBetween(w.peers, "")
 		w.note("test", "the link is down")

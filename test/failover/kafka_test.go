@@ -3,6 +3,7 @@ package failover
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -102,7 +103,7 @@ func (p program) run(ctx context.Context) error {
 	eachLine(out, p.output)
 	cancel()
 	pipes.Wait()
-	return fmt.Errorf("%s has ended: %w", p.args[0], cmd.Wait())
+	return errors.Join(errors.New(p.args[0]+" has ended"), cmd.Wait())
 }
 
 func eachLine(r io.Reader, use func(string)) {

@@ -28,11 +28,13 @@ func storeBallast(w *world) {
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	check(w.t, err)
 	defer c.Close()
-	value := make([]byte, recordBytes)
+	var records []*kgo.Record
 	for range ballastBytes / recordBytes {
+		value := make([]byte, recordBytes)
 		_, _ = rand.Read(value) // it never fails
-		check(w.t, c.ProduceSync(w.t.Context(), kgo.SliceRecord(value)).FirstErr())
+		records = append(records, kgo.SliceRecord(value))
 	}
+	check(w.t, c.ProduceSync(w.t.Context(), records...).FirstErr())
 }
 
 // replace kills the sick node, and starts an empty one in its place. Until that is filled, it must neither be ready nor
