@@ -45,7 +45,8 @@ func produceAMQP(ctx context.Context, s *session) error {
 		return err
 	}
 	return s.send(ctx, func(body string) error {
-		confirm, err := ch.PublishWithDeferredConfirm("", s.object, false, false, amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
+		m := amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent}
+		confirm, err := ch.PublishWithDeferredConfirm("", s.object, false, false, m)
 		if err != nil {
 			return err
 		}
