@@ -112,6 +112,9 @@ lifecycle-test:
 rolling-upgrade: build released ## a node and a cluster of the previous release go to this build under load, and back
 	$(E2E) -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)
 
+failover-cut: build ## clients of every protocol are served while one node stays cut from its peers; needs kcat
+	export CI=true; $(E2E) -v ./failover -run TestFailover -proxies
+
 released: bin/polylog-$(RELEASED)
 
 # The binary of a commit.

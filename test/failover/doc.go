@@ -13,6 +13,6 @@
 // Kafka's clients are given the address of one node. The others connect through a load balancer that follows the
 // Helm chart's readiness probe.
 //
-// Without flags, the test cuts the metadata's leader from its peers, which needs no privileges. `make failover` runs
-// every fault in the lab.
+// `make failover` runs every fault in the lab. `make failover-cut` only cuts the metadata's leader from its peers,
+// through proxies, which needs no privileges.
 package failover

@@ -21,6 +21,7 @@ import (
 )
 
 var (
+	behindProxies = flag.Bool("proxies", false, "run the first fault without the lab")
 	labFolder     = flag.String("lab", "", "run in the lab, and keep each case's logs in this folder")
 	faultNames    = flag.String("fault", "", "comma-separated faults for the lab; empty: all")
 	roleNames     = flag.String("sick", "", "comma-separated roles of the sick node in the lab: leader, follower, gateway; empty: all")
@@ -38,9 +39,12 @@ const (
 // TestFailover keeps one node sick. Every client must be served again in time while the fault is in force, no
 // acknowledged message may be lost, and no healthy node may shed its clients.
 func TestFailover(t *testing.T) {
+	if !*behindProxies && *labFolder == "" {
+		t.Skip("run by make failover and make failover-cut, because it measures time and must not share the machine with other tests")
+	}
 	logging.Disable() // go-redis would print each lost connection
 	chosen := chooseClients(t)
-	if *labFolder == "" {
+	if *behindProxies {
 		runCase(t, nil, faults[0], leader, chosen, t.TempDir())
 		return
 	}
@@ -98,7 +102,7 @@ func chooseClients(t *testing.T) []client {
 	}
 	// Outside the lab the test must be short, so it leaves out the client whose long wait is excused.
 	available := slices.DeleteFunc(slices.Clone(clients), func(c client) bool {
-		return c.name == "java" && *javaClassPath == "" || c.excused > 0 && *labFolder == ""
+		return c.name == "java" && *javaClassPath == "" || c.excused > 0 && *behindProxies
 	})
 	return choose(t, available, *clientNames, func(c client) string { return c.name })
 }

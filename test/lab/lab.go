@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	// User and Password belong to the nodes' administrator. The user guest cannot log in from another machine.
-	User, Password = "lab", "password-of-the-lab"
+	// User is the nodes' administrator. The user guest cannot log in from another machine.
+	User = "lab"
+	// Password is that user's password.
+	Password = "password-of-the-lab"
 	// FirstUser is the environment variable that creates that administrator.
 	FirstUser = "POLYLOG_FIRST_USER=" + User + ":" + Password
 
