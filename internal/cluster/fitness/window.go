@@ -46,13 +46,18 @@ type Window struct {
 }
 
 // NewWindow returns a window without evidence.
-func NewWindow() *Window { return &Window{link: link{missing: gaps{}}} }
+func NewWindow() *Window {
+	return &Window{link: link{missing: gaps{}, hiccups: map[record.NodeID]time.Time{}}}
+}
 
 // Judge adds a sample and returns the verdict. It needs several samples a second, in the order of their times.
 func (w *Window) Judge(s *Sample) Verdict {
 	v := s.Facts | w.contact.judge(s) | w.link.judge(s) | w.disk.judge(s)
 	if fault.On(fault.MemoryKeepsLeaders) {
 		v &^= MemoryAlarm
+	}
+	if fault.On(fault.HungDiskServes) && v.Has(StalledDisk) {
+		v &^= sheds
 	}
 	if v.Has(MemoryAlarm) {
 		w.alarm.note(alarmed, s.At)

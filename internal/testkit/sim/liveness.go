@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -70,7 +71,7 @@ type leaderChanges struct {
 // runLastingPhase heals a majority, keeps the other nodes sick, and checks that clients are served.
 func (w *world) runLastingPhase() {
 	l := &lastingPhase{
-		w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 0x1a57)),
+		w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 0x1a57)), lastOnset: w.clock.Mono(),
 		sick: map[*node]string{}, healthySince: map[*node]time.Duration{}, leaders: map[record.ShardID]*leaderChanges{},
 	}
 	w.note("--- lasting faults")
@@ -78,15 +79,14 @@ func (w *world) runLastingPhase() {
 	for _, a := range w.actors {
 		a.finish()
 	}
-	l.chooseSick()
-	l.healMajority()
-	l.lastOnset = w.clock.Mono()
-	l.startProbes()
-	for _, n := range w.members() {
-		if l.isSick(n) {
-			l.planFault(n)
-		}
+	if w.variant.lastingFault != nil {
+		w.variant.lastingFault(l)
+	} else {
+		l.chooseSick()
+		l.healMajority()
+		l.planFaults()
 	}
+	l.startProbes()
 	// A replica may move to a sick node. Nothing is promised if that leaves its group without a healthy majority.
 	for end := w.clock.Mono() + w.o.Lasting; w.failure == nil && w.clock.Mono() < end && l.lacksMajority() == ""; {
 		l.watch()
@@ -135,9 +135,10 @@ func (l *lastingPhase) lacksMajority() string {
 func (l *lastingPhase) chooseSick() {
 	const earlier = "the faults that it had"
 	w := l.w
-	if l.lacksMajority() != "" { // the members are changing
+	// While replicas are being spread, no choice would leave each group its majority for long.
+	if l.lacksMajority() != "" || w.o.scales() && w.changing != "" {
 		l.healMajority()
-		w.await(l.lacksMajority)
+		w.await(func() string { return cmp.Or(w.changeUnfinished(), l.lacksMajority()) })
 	}
 	members := w.members()
 	for _, n := range members {
@@ -181,6 +182,7 @@ func (l *lastingPhase) watch() {
 	for _, c := range l.probes {
 		c.watch()
 	}
+	l.noteVerdicts()
 	l.checkShedding()
 	l.checkLeaders()
 }
@@ -195,6 +197,16 @@ func (l *lastingPhase) fail(format string, args ...any) {
 	}
 	l.w.noteGroups()
 	l.w.fail("%s", text)
+}
+
+// noteVerdicts writes each change of a node's verdict to the trace.
+func (l *lastingPhase) noteVerdicts() {
+	for _, n := range l.w.members() {
+		if n.runs() && n.members.Fitness() != n.verdict {
+			n.verdict = n.members.Fitness()
+			l.w.note("the verdict of node %d is %v (%#x)", n.id, n.verdict.Names(), uint32(n.verdict))
+		}
+	}
 }
 
 // checkShedding checks that no node of the majority sheds its clients, once it has had time to recover from its own faults.
