@@ -10,10 +10,8 @@ import (
 // contact is the evidence on a node's links to the majority. It is about links and not about commits, so an
 // election does not count, and neither does a sick leader against its followers.
 type contact struct {
-	// outages are the periods without a majority that have ended within outageWindow, oldest first. The last one
-	// is still going on if out is set.
-	outages []period
-	out     bool
+	// outages are the periods without a majority.
+	outages periods
 	// shedding is the verdict NoMajority. admittedAt is when it last ended; earlier outages do not cause it again.
 	shedding   bool
 	admittedAt time.Time
@@ -21,21 +19,19 @@ type contact struct {
 	sampledAt, resumedAt time.Time
 }
 
-type period struct{ from, to time.Time }
-
 func (c *contact) judge(s *Sample) Verdict {
 	c.add(s)
-	calm := time.Duration(0)
-	if n := len(c.outages); n > 0 {
-		calm = s.At.Sub(c.outages[n-1].to)
+	outages, calm := len(c.outages.all), time.Duration(0)
+	if outages > 0 {
+		calm = s.At.Sub(c.outages.all[outages-1].to)
 	}
 	switch {
-	case c.out:
-		c.shedding = c.shedding || c.lacked(s.At) >= shedAfter
+	case c.outages.open:
+		c.shedding = c.shedding || min(c.outages.totalSince(s.At.Add(-shedWindow)), c.outages.totalSince(c.admittedAt)) >= shedAfter
 	case c.shedding && s.Majority && (calm >= c.requiredCalm() || !slices.ContainsFunc(s.Peers, Peer.takesClients)):
 		c.shedding, c.admittedAt = false, s.At
 	}
-	return NoMajority.If(c.shedding) | Flapping.If(len(c.outages) >= flapOutages && calm < longestCalm)
+	return NoMajority.If(c.shedding) | Flapping.If(outages >= flapOutages && calm < longestCalm)
 }
 
 // add updates the outages.
@@ -44,38 +40,18 @@ func (c *contact) add(s *Sample) {
 		c.resumedAt = s.At
 	}
 	c.sampledAt = s.At
-	last := len(c.outages) - 1
-	switch {
+	o := &c.outages
+	switch last := len(o.all) - 1; {
 	case s.Majority && fault.On(fault.ContactResetsWindow):
-		c.outages, c.out = nil, false
-	case s.Majority && c.out:
-		c.out = false
-		if s.At.Sub(c.outages[last].from) > s.YoungestVoter { // a voter was down, so the network is not to blame
-			c.outages = c.outages[:last]
-		}
-	case s.Majority:
-	case c.out:
-		c.outages[last].to = s.At
-	case s.At.Sub(c.resumedAt) >= pauseGrace:
-		c.outages, c.out = append(c.outages, period{s.At, s.At}), true
+		o.all = nil
+	case s.Majority && o.open && s.At.Sub(o.all[last].from) > s.YoungestVoter: // a voter was down, so the network is not to blame
+		o.all = o.all[:last]
 	}
-	c.outages = slices.DeleteFunc(c.outages, func(p period) bool { return s.At.Sub(p.to) > outageWindow })
-}
-
-// lacked returns for how long the node has had no majority within shedWindow, since it last admitted clients.
-func (c *contact) lacked(now time.Time) (total time.Duration) {
-	since := now.Add(-shedWindow)
-	if c.admittedAt.After(since) {
-		since = c.admittedAt
-	}
-	for _, p := range c.outages {
-		total += max(min(p.to.Sub(p.from), p.to.Sub(since)), 0)
-	}
-	return total
+	o.note(!s.Majority && (o.open || s.At.Sub(c.resumedAt) >= pauseGrace), s.At)
 }
 
 // requiredCalm returns how long contact must last before the node admits clients again. After a single cut that
 // is no time at all. A flapping link must not attract clients only to shed them again.
 func (c *contact) requiredCalm() time.Duration {
-	return min(time.Duration(len(c.outages)-1)*calmPerOutage, longestCalm)
+	return min(time.Duration(len(c.outages.all)-1)*calmPerOutage, longestCalm)
 }

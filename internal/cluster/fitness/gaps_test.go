@@ -9,21 +9,11 @@ import (
 
 // A node of a large cluster would otherwise give up its leaderships although no peer is gone for long.
 func TestGapsOfDifferentPeersDoNotAddUp(t *testing.T) {
-	g, now := gaps{}, time.Unix(0, 0)
-	for i, step := range []struct {
-		missed  []record.NodeID
-		longest time.Duration
-	}{
-		{[]record.NodeID{2}, 0},
-		{[]record.NodeID{2, 3}, time.Second},
-		{[]record.NodeID{3, 4}, time.Second},
-		{[]record.NodeID{2, 3}, 2 * time.Second},
-		{[]record.NodeID{2}, time.Second},
-		{nil, 0},
-	} {
-		now = now.Add(time.Second)
-		if g.update(step.missed, now) != step.longest {
-			t.Errorf("step %d: the gaps are %v at %v, want %v as the longest", i, g, now, step.longest)
+	w, s := NewWindow(), Sample{At: time.Unix(1e9, 0), Majority: true}
+	for i, missed := range [][]record.NodeID{{2}, {2, 3}, {3, 4}, {4, 5}, {5}, {5}} {
+		s.At, s.Missed = s.At.Add(time.Second/2), missed
+		if got, want := w.Judge(&s).Has(PartialCut), i == 5; got != want {
+			t.Errorf("step %d: a partial cut is %v", i, got)
 		}
 	}
 }

@@ -35,9 +35,10 @@ const (
 	// unless another node reports one too.
 	delayedAfter = time.Second
 	CommitLimit  = 5 * time.Second
-	// leftBehindAfter is how long a node may be out of sync before it sheds its clients. It takes 4 to 5 s of lag
-	// to be out of sync.
+	// leftBehindAfter is how long a node may be out of sync within shedWindow before it sheds its clients. It
+	// takes 4 to 5 s of lag to be out of sync. A new node may lag for troubleAfter without losing its turn to lead.
 	leftBehindAfter = 8 * time.Second
+	troubleAfter    = 2 * time.Second
 
 	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than SlowWrite,
 	// and SlowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
@@ -57,7 +58,7 @@ const (
 var (
 	settling = waits{10 * time.Second, 80 * time.Second}
 	alarmed  = waits{30 * time.Second, 30 * time.Minute}
-	linked   = waits{30 * time.Second, 30 * time.Minute}
+	linked   = waits{time.Minute, 30 * time.Minute}
 	slowed   = waits{time.Minute, 30 * time.Minute}
 )
 

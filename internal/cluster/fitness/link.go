@@ -17,9 +17,9 @@ type link struct {
 	poor probation
 	// hiccups holds when a cut from each peer last ended by itself within hiccupLimit.
 	hiccups map[record.NodeID]time.Time
-	// lagsSince is since when the node alone has been lagging, or zero.
-	lagsSince time.Time
-	behind    probation
+	// lags are the periods in which the node alone has been lagging.
+	lags   periods
+	behind probation
 }
 
 // cut is a gap to a peer.
@@ -31,16 +31,23 @@ type cut struct {
 func (l *link) judge(s *Sample) Verdict {
 	partial := l.partlyCut(s)
 	delayed := func(p Peer) bool { return p.Verdict.Has(Delayed) }
-	if l.missesSeveral(s.At) || s.CommitDelay >= CommitLimit && !slices.ContainsFunc(s.Peers, delayed) {
+	if l.missesSeveral(s.At) || commitsSlowly(s) && !slices.ContainsFunc(s.Peers, delayed) {
 		l.poor.note(linked, s.At)
 	}
 	return PartialCut.If(partial) | Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |
 		LeftBehind.If(l.leftBehind(s))
 }
 
+// commitsSlowly reports whether the node's commits are so late that clients suffer: they take CommitLimit, or they
+// are delayed and all other nodes lag, as they do behind a distant leader.
+func commitsSlowly(s *Sample) bool {
+	unaffected := func(p Peer) bool { return !p.Verdict.Has(Lagging) || !p.takesClients() }
+	return s.CommitDelay >= CommitLimit || s.CommitDelay >= delayedAfter && len(s.Peers) > 1 && !slices.ContainsFunc(s.Peers, unaffected)
+}
+
 // partlyCut updates the gaps, and reports whether one has lasted too long. A peer that loses packets is missed by one
 // healthy node after the other, each time briefly, and those nodes must not pass their shards around for that.
-func (l *link) partlyCut(s *Sample) (cut bool) {
+func (l *link) partlyCut(s *Sample) (tooLong bool) {
 	for peer, began := range l.missing {
 		if age := s.At.Sub(began); age >= partialAfter && age < hiccupLimit && !slices.Contains(s.Missed, peer) {
 			l.hiccups[peer] = s.At
@@ -53,9 +60,9 @@ func (l *link) partlyCut(s *Sample) (cut bool) {
 		if _, again := l.hiccups[peer]; again {
 			limit = hiccupLimit
 		}
-		cut = cut || s.At.Sub(began) >= limit
+		tooLong = tooLong || s.At.Sub(began) >= limit
 	}
-	return cut
+	return tooLong
 }
 
 // missesSeveral records the current gaps, and reports whether a new one shows that this node is to blame. A healthy
@@ -81,12 +88,9 @@ func (l *link) leftBehind(s *Sample) bool {
 			keepUp++
 		}
 	}
-	switch {
-	case !s.Facts.Has(Lagging) || s.Facts.Has(Starting) || keepUp <= len(s.Peers)/2:
-		l.lagsSince = time.Time{}
-	case l.lagsSince.IsZero():
-		l.lagsSince = s.At
-	case s.At.Sub(l.lagsSince) >= leftBehindAfter || l.behind.lasts(s.At) || l.poor.lasts(s.At):
+	alone := s.Facts.Has(Lagging) && !s.Facts.Has(Starting) && keepUp > len(s.Peers)/2
+	l.lags.note(alone, s.At)
+	if alone && (l.lags.totalSince(s.At.Add(-shedWindow)) >= leftBehindAfter || l.behind.lasts(s.At) || l.poor.lasts(s.At)) {
 		l.behind.note(caughtUp, s.At)
 	}
 	return l.behind.lasts(s.At)
@@ -96,14 +100,12 @@ func (l *link) leftBehind(s *Sample) bool {
 // gaps overlap, and together they must not look like one long gap.
 type gaps map[record.NodeID]time.Time
 
-// update notes which peers are missed now, and returns the longest of their gaps.
-func (g gaps) update(missed []record.NodeID, now time.Time) (longest time.Duration) {
+// update notes which peers are missed now.
+func (g gaps) update(missed []record.NodeID, now time.Time) {
 	maps.DeleteFunc(g, func(id record.NodeID, _ time.Time) bool { return !slices.Contains(missed, id) })
 	for _, id := range missed {
 		if _, ok := g[id]; !ok {
 			g[id] = now
 		}
-		longest = max(longest, now.Sub(g[id]))
 	}
-	return longest
 }

@@ -62,7 +62,8 @@ func (w *Window) Judge(s *Sample) Verdict {
 	if v.Has(MemoryAlarm) {
 		w.alarm.note(alarmed, s.At)
 	}
-	if v.Has(Unsettled | FullDisk | PartialCut | Unreadable | StalledDisk | sheds) {
+	lags := v.Has(Lagging) && w.link.lags.totalSince(s.At.Add(-shedWindow)) >= troubleAfter
+	if lags || v.Has(Unsettled|FullDisk|PartialCut|Unreadable|StalledDisk|sheds) {
 		w.trouble.note(settling, s.At)
 	}
 	v |= RecentAlarm.If(w.alarm.lasts(s.At))

@@ -135,7 +135,7 @@ var scripts = []struct {
 	{
 		"a node that alone lags sheds", 0, sheds,
 		"llllll.llllllllllll....",
-		"...............######..",
+		".........############..",
 	},
 	{
 		"but not if the cluster is overloaded", Lagging, sheds,
@@ -190,6 +190,15 @@ func TestVerdicts(t *testing.T) {
 		n.peer.Verdict = c.peer
 		if got := n.run(c.script, c.reasons); got != c.want {
 			t.Errorf("%s:\n     %s\n got %s\nwant %s", c.name, c.script, got, c.want)
+		}
+	}
+}
+
+func TestALeaderThatAllOthersLagBehind(t *testing.T) {
+	for third, want := range map[Verdict]bool{Lagging: true, 0: false, Lagging | Starting: false, Lagging | Delayed: false} {
+		s := Sample{At: time.Unix(1e9, 0), Majority: true, CommitDelay: 2 * time.Second, Peers: []Peer{{Verdict: Lagging}, {Verdict: third}}}
+		if got := NewWindow().Judge(&s).Has(PoorLink); got != want {
+			t.Errorf("beside a node with %#x, a poor link is %v", uint32(third), got)
 		}
 	}
 }
