@@ -36,9 +36,11 @@ const (
 	delayedAfter = time.Second
 	CommitLimit  = 5 * time.Second
 	// leftBehindAfter is how long a node may be out of sync within shedWindow before it sheds its clients. It
-	// takes 4 to 5 s of lag to be out of sync. A new node may lag for troubleAfter without losing its turn to lead.
+	// takes 4 to 5 s of lag to be out of sync.
 	leftBehindAfter = 8 * time.Second
-	troubleAfter    = 2 * time.Second
+	// lagGrace is how long after its start or a pause a node may lag without becoming unsettled. A new node does
+	// until the leaders have reported on it.
+	lagGrace = 5 * time.Second
 
 	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than SlowWrite,
 	// and SlowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.

@@ -31,7 +31,9 @@ type cut struct {
 func (l *link) judge(s *Sample) Verdict {
 	partial := l.partlyCut(s)
 	delayed := func(p Peer) bool { return p.Verdict.Has(Delayed) }
-	if l.missesSeveral(s.At) || commitsSlowly(s) && !slices.ContainsFunc(s.Peers, delayed) {
+	// A node that has handed its shards over has no commits that could show its poor link, but it still lags.
+	stillPoor := l.poor.lasts(s.At) && s.Facts.Has(Lagging)
+	if l.missesSeveral(s.At) || stillPoor || commitsSlowly(s) && !slices.ContainsFunc(s.Peers, delayed) {
 		l.poor.note(linked, s.At)
 	}
 	return PartialCut.If(partial) | Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |

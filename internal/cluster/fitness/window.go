@@ -62,7 +62,7 @@ func (w *Window) Judge(s *Sample) Verdict {
 	if v.Has(MemoryAlarm) {
 		w.alarm.note(alarmed, s.At)
 	}
-	lags := v.Has(Lagging) && w.link.lags.totalSince(s.At.Add(-shedWindow)) >= troubleAfter
+	lags := v.Has(Lagging) && s.At.Sub(w.contact.resumedAt) >= lagGrace
 	if lags || v.Has(Unsettled|FullDisk|PartialCut|Unreadable|StalledDisk|sheds) {
 		w.trouble.note(settling, s.At)
 	}
