@@ -147,6 +147,7 @@ func (l *lastingPhase) hangDisk(n *node) string {
 
 func (l *lastingPhase) slowDownDisk(n *node) string {
 	n.slow = l.oneOf(0.3, 0.8, 2, 5)
+	n.mayFail = true // behind a long backlog, a write can wait until the watchdog ends the process
 	return fmt.Sprintf("a disk that takes %v for a sync", n.slow)
 }
 
