@@ -12,6 +12,8 @@ const (
 	// that the peer is dead, if it is. It must also be short: after a cut between two nodes, leadership must move
 	// well before their requests time out at 4 s.
 	partialAfter = 900 * time.Millisecond
+	// A node has a poor link if it has had strayCuts such gaps within outageWindow, beside those to the peer that it misses most.
+	strayCuts = 2
 	// hiccupLimit replaces partialAfter for a peer that has returned sooner than that, within hiccupMemory.
 	hiccupLimit  = 5 * time.Second
 	hiccupMemory = 10 * time.Minute

@@ -36,7 +36,8 @@ func (l *link) judge(s *Sample) Verdict {
 	if l.missesSeveral(s.At) || stillPoor || commitsSlowly(s) && !slices.ContainsFunc(s.Peers, delayed) {
 		l.poor.note(linked, s.At)
 	}
-	return PartialCut.If(partial) | Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |
+	return PartialCut.If(partial) | Unsettled.If(l.missing.longest(s.At) >= partialAfter) |
+		Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |
 		LeftBehind.If(l.leftBehind(s))
 }
 
@@ -78,8 +79,15 @@ func (l *link) missesSeveral(now time.Time) bool {
 			l.cuts = append(l.cuts, c)
 		}
 	}
-	return len(l.cuts) > known && len(l.cuts) >= flapOutages &&
-		slices.ContainsFunc(l.cuts, func(c cut) bool { return c.peer != l.cuts[0].peer })
+	if len(l.cuts) == known {
+		return false
+	}
+	cutsOf, most := map[record.NodeID]int{}, 0
+	for _, c := range l.cuts {
+		cutsOf[c.peer]++
+		most = max(most, cutsOf[c.peer])
+	}
+	return len(l.cuts)-most >= strayCuts
 }
 
 // leftBehind reports whether the node's clients wait for its replicas, while most other nodes would serve them.
@@ -92,7 +100,7 @@ func (l *link) leftBehind(s *Sample) bool {
 	}
 	alone := s.Facts.Has(Lagging) && !s.Facts.Has(Starting) && keepUp > len(s.Peers)/2
 	l.lags.note(alone, s.At)
-	if alone && (l.lags.totalSince(s.At.Add(-shedWindow)) >= leftBehindAfter || l.behind.lasts(s.At) || l.poor.lasts(s.At)) {
+	if alone && (l.lags.totalSince(s.At.Add(-shedWindow)) >= leftBehindAfter || l.behind.lasts(s.At)) {
 		l.behind.note(caughtUp, s.At)
 	}
 	return l.behind.lasts(s.At)
@@ -101,6 +109,14 @@ func (l *link) leftBehind(s *Sample) bool {
 // gaps holds since when each missed peer has been missed. Each has its own time: among many peers, brief
 // gaps overlap, and together they must not look like one long gap.
 type gaps map[record.NodeID]time.Time
+
+// longest returns the age of the oldest gap.
+func (g gaps) longest(now time.Time) (age time.Duration) {
+	for _, began := range g {
+		age = max(age, now.Sub(began))
+	}
+	return age
+}
 
 // update notes which peers are missed now.
 func (g gaps) update(missed []record.NodeID, now time.Time) {

@@ -52,8 +52,11 @@ const (
 	CrashLoop
 )
 
-// sheds has the reasons for which a node is unfit to serve.
-const sheds = NoMajority | HungDisk | LeftBehind
+const (
+	// sheds has the reasons for which a node is unfit to serve.
+	sheds      = NoMajority | HungDisk | LeftBehind
+	unreliable = Flapping | PoorLink | CrashLoop
+)
 
 // Has reports whether the verdict has any of the given reasons.
 func (v Verdict) Has(reasons Verdict) bool { return v&reasons != 0 }
@@ -74,18 +77,25 @@ func (v Verdict) Rank() int {
 		return 0
 	case v.Has(MemoryAlarm | RecentAlarm): // equal, so that an alarm which follows the load does not move it back
 		return 1
-	case v.Has(Starting | Filling | Flapping | PoorLink | NoMajority | LeftBehind | CrashLoop):
+	case v.Has(Starting | Filling | sheds):
 		return 2
-	case v.Has(PartialCut | NoBucket | SlowDisk):
+	case v.Has(PartialCut): // some clients cannot reach its shards now, while the next reasons are only a risk
 		return 3
-	case v.Has(Loopback):
+	case v.Has(unreliable):
 		return 4
+	case v.Has(NoBucket | SlowDisk):
+		return 5
+	case v.Has(Loopback):
+		return 6
 	}
-	return 5
+	return 7
 }
 
 // LeadsWell reports whether the node is a good choice for a leader that must hand over in a hurry.
-func (v Verdict) LeadsWell() bool { return v.Rank() > Starting.Rank() && !v.Has(SlowDisk) }
+func (v Verdict) LeadsWell() bool { return v.Rank() > Starting.Rank() && !v.Has(unreliable|SlowDisk) }
+
+// Unreliable returns the reasons that make a node come and go.
+func (v Verdict) Unreliable() Verdict { return v & unreliable }
 
 // Forwards reports whether a node with a memory alarm should pass its clients' writes on to the other nodes
 // with data, instead of refusing them. If no node has room, publishers must wait for the consumers.

@@ -154,23 +154,18 @@ var scripts = []struct {
 	},
 	{
 		"so do repeated gaps to different peers", 0, PoorLink,
-		"22..22..33..",
-		".........###",
+		"22..33..22..33..",
+		".............###",
 	},
 	{
-		"but not to one peer, which may be to blame", 0, PoorLink,
-		"22..22..22..22..",
+		"but not mostly to one peer, which may be to blame", 0, PoorLink,
+		"33..22..22..22..",
 		"................",
 	},
 	{
 		"once a peer has returned quickly, its gaps move no leader unless they last", 0, PartialCut,
 		"222..222..222222..",
 		".##............#..",
-	},
-	{
-		"a node with a poor link sheds as soon as it lags", 0, sheds,
-		"ccccccll....",
-		"......####..",
 	},
 	{
 		"each relapse doubles the wait before the node leads again", 0, Unsettled,

@@ -31,7 +31,8 @@ func TestSuccessor(t *testing.T) {
 		{"away from loopback", loopback, unsettled, loopback, 0, 1, 2},
 		{"to the node that has memory", alarm, alarm, fit, 0, 1, 3},
 		{"an alarm does not go back where it came from", alarm | unsettled, fitness.RecentAlarm | unsettled, alarm | unsettled, 0, 2, 0},
-		{"away from a flapping link", fitness.Flapping, partial, partial, 0, 3, 3},
+		{"away from a flapping link", fitness.Flapping, unsettled, unsettled, 0, 3, 3},
+		{"a present cut is worse than past crashes", partial, fitness.CrashLoop, partial, 0, 1, 2},
 	} {
 		others := []candidate{{2, c.two, c.behind != 2}, {3, c.three, c.behind != 3}}
 		if got := successor(c.own, others, c.preferred); got != c.want {

@@ -248,7 +248,7 @@ func (m *Manager) describeNode(s *Status, n *NodeStatus) {
 	n.State = r.state()
 	n.Silent, _ = m.watch.of(n.ID, m.env.Now())
 	if r == nil {
-		n.Verdict = m.reports.lastVerdict(n.ID) & (fitness.Flapping | fitness.PoorLink | fitness.CrashLoop)
+		n.Verdict = m.reports.lastVerdict(n.ID).Unreliable()
 		return
 	}
 	n.Version, n.Stalled, n.DiskUsed, n.DiskTotal = r.Version, r.Stalled, r.DiskUsed, r.DiskTotal
