@@ -14,11 +14,11 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// A replacement needs 40 s to copy the ballast, which is longer than clients may wait. The router sets that pace, because
-// cluster.move-rate applies only to what a checkpoint covers, and the ballast may be in none.
+// A replacement needs 40 s to copy the ballast, which is longer than clients may wait. The rate applies only to what a
+// checkpoint covers, and a node writes one after 256 MiB.
 const (
-	ballastBytes = 80 << 20
-	copyRate     = 2 << 20 // bytes per second
+	ballastBytes = 280 << 20
+	copyRate     = "7MiB"
 )
 
 // storeBallast stores records that cannot be compressed.
@@ -51,8 +51,7 @@ func replace(w *world) injected {
 		token = strings.TrimSpace(out)
 		return nil
 	})
-	w.lab.Pace(extraNode, copyRate)
-	n := w.start(extraNode, "--cluster-join", token, "--cluster-replace", fmt.Sprint(w.sick.id))
+	n := w.start(extraNode, "--cluster-join", token, "--cluster-replace", fmt.Sprint(w.sick.id), "--cluster-move-rate", copyRate)
 	unfilled := func() error {
 		if received := w.lab.Received(n.id); received >= ballastBytes {
 			return fmt.Errorf("the replacement has already received %d MiB", received>>20)

@@ -101,7 +101,7 @@ func Enter(t *testing.T) *Lab {
 
 func buildNetwork(t *testing.T) (router string) {
 	t.Helper()
-	for _, tool := range []string{"ip", "tc", "nft", "mkfs.ext4", "fsfreeze", "fallocate"} {
+	for _, tool := range []string{"ip", "nft", "mkfs.ext4", "fsfreeze", "fallocate"} {
 		if _, err := exec.LookPath(tool); err != nil || os.Geteuid() != 0 {
 			t.Fatalf("this test needs root and %s (Debian: iproute2, nftables, e2fsprogs, util-linux)", tool)
 		}
@@ -150,11 +150,6 @@ func (l *Lab) Drop(from, to uint64, match string) {
 
 // Reconnect undoes every Drop.
 func (l *Lab) Reconnect() { l.nft("flush chain ip lab cuts") }
-
-// Pace limits the bytes per second that the router passes to a machine.
-func (l *Lab) Pace(id uint64, rate int) {
-	run(l.t, "tc", strings.Fields(fmt.Sprintf("qdisc add dev node%d root tbf rate %dbps burst 128k limit 256k", id, rate))...)
-}
 
 var packetCount = regexp.MustCompile(`packets (\d+)`)
 
