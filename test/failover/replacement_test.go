@@ -14,10 +14,11 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// A replacement needs 40 s to copy the ballast, which is longer than clients may wait.
+// A replacement needs 40 s to copy the ballast, which is longer than clients may wait. The rate applies only to what a
+// checkpoint covers, and a node writes one after 256 MiB.
 const (
-	ballastBytes = 80 << 20
-	copyRate     = "2MiB"
+	ballastBytes = 280 << 20
+	copyRate     = "7MiB"
 )
 
 // storeBallast stores records that cannot be compressed.
