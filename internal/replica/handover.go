@@ -141,9 +141,16 @@ func (g *Group) tickCommitDelay() {
 // needs no voter to receive the entries in flight, whose outcome is therefore unknown. Any goroutine may call it.
 func (g *Group) Abdicate() {
 	g.loop.call(g, func() {
-		if g.isLeader && !g.stopped && g.commitDelay.Swap(0) > 0 {
-			g.abdicate()
+		successor := g.successor(func(MemberID) bool { return true })
+		if successor == 0 || g.stopped || g.commitDelay.Swap(0) == 0 {
+			return
 		}
+		// The entries that still trickle in would put off the followers' election, until this member wins it.
+		g.sendRaft(&raftpb.Message{
+			Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(g.self)), To: new(uint64(successor)), Term: new(uint64(g.term)),
+		})
+		g.host.logger.Warn("commits are late: stepping down as leader", "group", uint32(g.id))
+		g.stepDown(uint64(successor))
 	})
 }
 

@@ -33,10 +33,13 @@ const (
 	pauseAfter = time.Second
 	pauseGrace = 2 * time.Second
 
-	// A node reports a commit that has been pending for delayedAfter. After CommitLimit it gives up leadership,
-	// unless another node reports one too.
-	delayedAfter = time.Second
-	CommitLimit  = 5 * time.Second
+	// A commit is delayed once it has been pending for delayedAfter, which its node then reports for delayedFor.
+	// Unless another node reports one too, the node gives up leadership after CommitLimit; or, if a follower
+	// lags, once it has had recurringDelays of them, or as many seconds of them, within shedWindow.
+	delayedAfter    = time.Second
+	delayedFor      = 10 * time.Second
+	CommitLimit     = 5 * time.Second
+	recurringDelays = 3
 	// leftBehindAfter is how long a node may be out of sync within shedWindow before it sheds its clients. It
 	// takes 4 to 5 s of lag to be out of sync.
 	leftBehindAfter = 8 * time.Second

@@ -14,7 +14,9 @@ type link struct {
 	missing gaps
 	// cuts are the gaps of the last outageWindow that have reached partialAfter, oldest first.
 	cuts []cut
-	poor probation
+	// delays are the periods in which a commit had been pending for delayedAfter.
+	delays periods
+	poor   probation
 	// hiccups holds when a cut from each peer last ended by itself within hiccupLimit.
 	hiccups map[record.NodeID]time.Time
 	// lags are the periods in which the node alone has been lagging.
@@ -30,22 +32,26 @@ type cut struct {
 
 func (l *link) judge(s *Sample) Verdict {
 	partial := l.partlyCut(s)
-	delayed := func(p Peer) bool { return p.Verdict.Has(Delayed) }
+	l.delays.note(s.CommitDelay >= delayedAfter, s.At)
 	// A node that has handed its shards over has no commits that could show its poor link, but it still lags.
 	stillPoor := l.poor.lasts(s.At) && s.Facts.Has(Lagging)
-	if l.missesSeveral(s.At) || stillPoor || commitsSlowly(s) && !slices.ContainsFunc(s.Peers, delayed) {
+	if l.missesSeveral(s.At) || stillPoor || l.commitsSlowly(s) {
 		l.poor.note(linked, s.At)
 	}
 	return PartialCut.If(partial) | Unsettled.If(l.missing.longest(s.At) >= partialAfter) |
-		Delayed.If(s.CommitDelay >= delayedAfter) | PoorLink.If(l.poor.lasts(s.At)) |
-		LeftBehind.If(l.leftBehind(s))
+		Delayed.If(l.delays.countSince(s.At.Add(-delayedFor)) > 0) | PoorLink.If(l.poor.lasts(s.At)) | LeftBehind.If(l.leftBehind(s))
 }
 
-// commitsSlowly reports whether the node's commits are so late that clients suffer: they take CommitLimit, or they
-// are delayed and all other nodes lag, as they do behind a distant leader.
-func commitsSlowly(s *Sample) bool {
-	unaffected := func(p Peer) bool { return !p.Verdict.Has(Lagging) || !p.takesClients() }
-	return s.CommitDelay >= CommitLimit || s.CommitDelay >= delayedAfter && len(s.Peers) > 1 && !slices.ContainsFunc(s.Peers, unaffected)
+// commitsSlowly reports whether clients suffer from this node's commits, and from no other node's: one takes
+// CommitLimit, or they keep being delayed while a follower lags.
+func (l *link) commitsSlowly(s *Sample) bool {
+	if !l.delays.open || slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Verdict.Has(Delayed) }) {
+		return false
+	}
+	since := s.At.Add(-shedWindow)
+	recurs := l.delays.countSince(since) >= recurringDelays || l.delays.totalSince(since) >= recurringDelays*delayedAfter
+	lags := func(p Peer) bool { return p.Verdict.Has(Lagging) && !p.Verdict.Has(Starting) }
+	return s.CommitDelay >= CommitLimit || recurs && slices.ContainsFunc(s.Peers, lags)
 }
 
 // partlyCut updates the gaps, and reports whether one has lasted too long. A peer that loses packets is missed by one
@@ -94,7 +100,7 @@ func (l *link) missesSeveral(now time.Time) bool {
 func (l *link) leftBehind(s *Sample) bool {
 	keepUp := 0
 	for _, p := range s.Peers {
-		if p.takesClients() && !p.Verdict.Has(Lagging) {
+		if p.takesClients() && !p.Verdict.Has(Lagging|Delayed) { // a delayed leader may be the cause of the lag
 			keepUp++
 		}
 	}

@@ -26,6 +26,16 @@ func (p *periods) note(holds bool, now time.Time) {
 	p.all = slices.DeleteFunc(p.all, func(x period) bool { return now.Sub(x.to) > outageWindow })
 }
 
+// countSince returns the number of periods that have lasted beyond the given time.
+func (p *periods) countSince(since time.Time) (count int) {
+	for _, x := range p.all {
+		if x.to.After(since) {
+			count++
+		}
+	}
+	return count
+}
+
 // totalSince returns for how long the condition has held since the given time.
 func (p *periods) totalSince(since time.Time) (total time.Duration) {
 	for _, x := range p.all {

@@ -39,7 +39,7 @@ const (
 	NoMajority
 	// HungDisk means that the disk has completed no write for too long, while another node's disk works.
 	HungDisk
-	// Delayed means that a commit of a shard that the node leads has been pending for a second.
+	// Delayed means that a commit of a shard that the node leads has lately been pending for a second.
 	Delayed
 	// PoorLink means that the node's commits take far longer than the other nodes', or that it keeps missing
 	// different peers.

@@ -52,7 +52,11 @@ func NewWindow() *Window {
 
 // Judge adds a sample and returns the verdict. It needs several samples a second, in the order of their times.
 func (w *Window) Judge(s *Sample) Verdict {
-	v := s.Facts | w.contact.judge(s) | w.link.judge(s) | w.disk.judge(s)
+	v := s.Facts | w.contact.judge(s)
+	if v.Has(Flapping) {
+		w.link.poor.note(linked, s.At)
+	}
+	v |= w.link.judge(s) | w.disk.judge(s)
 	if fault.On(fault.MemoryKeepsLeaders) {
 		v &^= MemoryAlarm
 	}
@@ -67,7 +71,7 @@ func (w *Window) Judge(s *Sample) Verdict {
 		w.trouble.note(settling, s.At)
 	}
 	v |= RecentAlarm.If(w.alarm.lasts(s.At))
-	return v | Unsettled.If(w.trouble.lasts(s.At) || v.Has(RecentAlarm|Flapping|PoorLink))
+	return v | Unsettled.If(w.trouble.lasts(s.At) || v.Has(RecentAlarm|PoorLink))
 }
 
 // WriteTime returns the typical time of a write to the node's disk, 0 if there were too few.

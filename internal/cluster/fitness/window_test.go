@@ -153,7 +153,17 @@ var scripts = []struct {
 		"..........",
 	},
 	{
-		"so do repeated gaps to different peers", 0, PoorLink,
+		"brief delays show it only if they recur, and a follower lags", Lagging, PoorLink,
+		"cc.cc.cc..",
+		"......####",
+	},
+	{
+		"a follower of a delayed leader is not to blame for its lag", Delayed, sheds,
+		"llllllllllll..",
+		"..............",
+	},
+	{
+		"repeated gaps to different peers show a poor link", 0, PoorLink,
 		"22..33..22..33..",
 		".............###",
 	},
@@ -185,15 +195,6 @@ func TestVerdicts(t *testing.T) {
 		n.peer.Verdict = c.peer
 		if got := n.run(c.script, c.reasons); got != c.want {
 			t.Errorf("%s:\n     %s\n got %s\nwant %s", c.name, c.script, got, c.want)
-		}
-	}
-}
-
-func TestALeaderThatAllOthersLagBehind(t *testing.T) {
-	for third, want := range map[Verdict]bool{Lagging: true, 0: false, Lagging | Starting: false, Lagging | Delayed: false} {
-		s := Sample{At: time.Unix(1e9, 0), Majority: true, CommitDelay: 2 * time.Second, Peers: []Peer{{Verdict: Lagging}, {Verdict: third}}}
-		if got := NewWindow().Judge(&s).Has(PoorLink); got != want {
-			t.Errorf("beside a node with %#x, a poor link is %v", uint32(third), got)
 		}
 	}
 }
