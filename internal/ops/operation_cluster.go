@@ -98,7 +98,8 @@ func (o *Operator) SetOperationState(ctx context.Context, id, state string) erro
 	if i < 0 {
 		return Errorf(NotFound, "no operation '%s' in vhost '%s'", id, o.Tenant)
 	}
-	r, changed := stateRequest{id, state}, false
+	r := stateRequest{id, state}
+	var changed bool
 	if node := record.NodeID(all[i].Node); node == o.broker.NodeID() {
 		changed = o.node.Operations().setState(r)
 	} else {

@@ -2,8 +2,11 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -45,6 +48,32 @@ func TestASlowDiskGivesItsLeadersAway(t *testing.T) {
 	c.converge()
 	if s := l.host.Stalled(); s != 0 || l.fatal != nil {
 		t.Errorf("the disk is said to stall for %v; %v", s, l.fatal)
+	}
+}
+
+// A leader whose entries do not reach its followers reports that, and can step down although no transfer would complete.
+func TestALeaderWithLateCommitsStepsDown(t *testing.T) {
+	c := newCluster(t, 92, 3)
+	l := c.leader()
+	c.must(l.propose(1, 1, 10))
+	l.group().Abdicate()
+	c.run(3 * time.Second)
+	if !l.group().IsLeader() {
+		t.Fatal("a leader without late commits has stepped down")
+	}
+	c.drop = func(from, _ record.NodeID, m Message) bool { return from == l.id && m.Raft.GetType() == raftpb.MsgApp }
+	late := l.propose(2, 1, 10)
+	c.run(5 * time.Second)
+	if delay := l.group().CommitDelay(); delay < 4*time.Second {
+		t.Errorf("the commit is said to have waited for %v", delay)
+	}
+	l.group().Abdicate()
+	c.run(electionTicks * tickInterval / 2) // no election timer has run out yet
+	if !slices.ContainsFunc(c.others(l), func(n *node) bool { return n.group().IsLeader() }) {
+		t.Error("no other member leads")
+	}
+	if !settled(late) || l.group().CommitDelay() != 0 {
+		t.Errorf("the former leader still waits, for %v", l.group().CommitDelay())
 	}
 }
 

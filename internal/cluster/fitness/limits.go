@@ -34,11 +34,11 @@ const (
 	pauseGrace = 2 * time.Second
 
 	// A commit is delayed once it has been pending for delayedAfter, which its node then reports for delayedFor.
-	// Unless another node reports one too, the node gives up leadership after CommitLimit; or, if a follower
-	// lags, once it has had recurringDelays of them, or as many seconds of them, within shedWindow.
-	delayedAfter    = time.Second
-	delayedFor      = 10 * time.Second
-	CommitLimit     = 5 * time.Second
+	delayedAfter = time.Second
+	delayedFor   = 10 * time.Second
+	// CommitLimit is how long a commit may take before its node gives up leadership, unless another node's are delayed too.
+	CommitLimit = 5 * time.Second
+	// If a follower lags, recurringDelays within shedWindow, or as many seconds of them, have the same effect.
 	recurringDelays = 3
 	// leftBehindAfter is how long a node may be out of sync within shedWindow before it sheds its clients. It
 	// takes 4 to 5 s of lag to be out of sync.
@@ -63,11 +63,11 @@ const (
 
 // These are the waits before a node leads again: after any trouble, a memory alarm, a poor link, and a slow disk.
 var (
-	settling = waits{10 * time.Second, 80 * time.Second}
-	alarmed  = waits{30 * time.Second, 30 * time.Minute}
-	linked   = waits{time.Minute, 30 * time.Minute}
-	slowed   = waits{time.Minute, 30 * time.Minute}
+	settling = waits{first: 10 * time.Second, longest: 80 * time.Second, apart: 5 * time.Second}
+	alarmed  = waits{first: 30 * time.Second, longest: 30 * time.Minute}
+	linked   = waits{first: time.Minute, longest: 30 * time.Minute}
+	slowed   = waits{first: time.Minute, longest: 30 * time.Minute}
 )
 
 // caughtUp is the wait before a node that was left behind admits clients again.
-var caughtUp = waits{2 * time.Second, 30 * time.Second}
+var caughtUp = waits{first: 2 * time.Second, longest: 30 * time.Second}

@@ -2,8 +2,12 @@ package fitness
 
 import "time"
 
-// waits are the shortest and the longest time of a probation.
-type waits struct{ first, longest time.Duration }
+// waits are the times of a kind of probation.
+type waits struct {
+	first, longest time.Duration
+	// apart, unless it is 0, is the pause after which a cause that returns is a relapse even while its probation lasts.
+	apart time.Duration
+}
 
 // probation keeps a reason in force for a while after its cause has ended. The cause may have ended only because
 // the node has stopped leading, so each relapse doubles the wait. The zero value is ready to use.
@@ -16,7 +20,7 @@ type probation struct {
 // note records that the cause is present.
 func (p *probation) note(w waits, now time.Time) {
 	switch {
-	case p.lasts(now):
+	case p.lasts(now) && (w.apart == 0 || now.Sub(p.seenAt) < w.apart):
 	case p.wait == 0 || now.Sub(p.seenAt) > p.wait+w.longest:
 		p.wait = w.first
 	default:

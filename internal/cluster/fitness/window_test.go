@@ -183,6 +183,11 @@ var scripts = []struct {
 		"############..######################..",
 	},
 	{
+		"so does a relapse during that wait", 0, Unsettled,
+		"hh......hh......................",
+		"##############################..",
+	},
+	{
 		"an alarm keeps the load away for a while", 0, RecentAlarm,
 		"m................................",
 		"###############################..",

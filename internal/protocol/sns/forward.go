@@ -49,8 +49,8 @@ func (r *request) publishAll(entries []pendingEntry) error {
 		}
 		x := &forwarded{r.topic.Tenant, r.topic.Name, r.topic.ID, entries}
 		if outcomes, err := publishService.Ask(r.Context, r.Cluster, leader, x); err == nil && len(outcomes) == len(entries) {
-			for i, o := range outcomes {
-				e := &entries[i]
+			for i := range entries {
+				e, o := &entries[i], outcomes[i]
 				e.err, e.result.MessageID, e.result.SequenceNumber = o.err, o.messageID, o.sequenceNumber
 			}
 			return nil

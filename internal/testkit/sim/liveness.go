@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
@@ -189,14 +190,14 @@ func (l *lastingPhase) watch() {
 
 // fail ends the run with a message that also names the lasting faults.
 func (l *lastingPhase) fail(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	parts := []string{fmt.Sprintf(format, args...)}
 	for _, n := range l.w.machines {
 		if l.isSick(n) {
-			text += fmt.Sprintf("; node %d has %s", n.id, l.sick[n])
+			parts = append(parts, fmt.Sprintf("node %d has %s", n.id, l.sick[n]))
 		}
 	}
 	l.w.noteGroups()
-	l.w.fail("%s", text)
+	l.w.fail("%s", strings.Join(parts, "; "))
 }
 
 // noteVerdicts writes each change of a node's verdict to the trace.
