@@ -39,8 +39,9 @@ func (w *world) soak(duration time.Duration) {
 	w.random = seeded(w.options.Seed, "soak", 0)
 	w.standby.limitLocalRetention()
 	samples := map[*node]map[string][]float64{}
+	loggedBefore := map[*node]int{}
 	for _, n := range w.bothSites() {
-		samples[n] = map[string][]float64{}
+		samples[n], loggedBefore[n] = map[string][]float64{}, len(n.Log())
 	}
 	began, tick := time.Now(), time.Tick(sampleInterval)
 	for taken := 0; taken < judge.MinSamples || time.Since(began) < duration; {
@@ -61,6 +62,9 @@ func (w *world) soak(duration time.Duration) {
 		}
 	}
 	for _, n := range w.bothSites() {
+		if _, reason, shed := strings.Cut(n.Log()[loggedBefore[n]:], "unfit to serve"); shed {
+			w.Errorf("%s has shed its clients without a fault%.200s", n, reason)
+		}
 		for _, r := range resources {
 			if err := judge.LevelsOff(samples[n][r.name], r.noise); err != nil {
 				w.Errorf("%s, %s: %v\nsamples: %.0f", n, r.name, err, samples[n][r.name])
