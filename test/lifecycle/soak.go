@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -39,9 +41,9 @@ func (w *world) soak(duration time.Duration) {
 	w.random = seeded(w.options.Seed, "soak", 0)
 	w.standby.limitLocalRetention()
 	samples := map[*node]map[string][]float64{}
-	loggedBefore := map[*node]int{}
+	shedBefore := map[*node]float64{}
 	for _, n := range w.bothSites() {
-		samples[n], loggedBefore[n] = map[string][]float64{}, len(n.Log())
+		samples[n], shedBefore[n] = map[string][]float64{}, n.shedClients()
 	}
 	began, tick := time.Now(), time.Tick(sampleInterval)
 	for taken := 0; taken < judge.MinSamples || time.Since(began) < duration; {
@@ -62,8 +64,8 @@ func (w *world) soak(duration time.Duration) {
 		}
 	}
 	for _, n := range w.bothSites() {
-		if _, reason, shed := strings.Cut(n.Log()[loggedBefore[n]:], "unfit to serve"); shed {
-			w.Errorf("%s has shed its clients without a fault%.200s", n, reason)
+		if shed := n.shedClients() - shedBefore[n]; shed > 0 {
+			w.Errorf("%s has shed or refused %.0f clients without a fault", n, shed)
 		}
 		for _, r := range resources {
 			if err := judge.LevelsOff(samples[n][r.name], r.noise); err != nil {
@@ -74,6 +76,24 @@ func (w *world) soak(duration time.Duration) {
 		}
 	}
 }
+
+// shedClients returns how many connections the node has shed or refused because it was unfit to serve.
+func (n *node) shedClients() (total float64) {
+	var page []byte
+	n.w.await(func() error { return n.get("/metrics", &page) })
+	series := shedSeries.FindAllSubmatch(page, -1)
+	if series == nil {
+		n.w.Fatalf("%s has no metric of shed connections", n)
+	}
+	for _, match := range series {
+		count, err := strconv.ParseFloat(string(match[1]), 64)
+		n.w.check(err)
+		total += count
+	}
+	return total
+}
+
+var shedSeries = regexp.MustCompile(`(?m)^polylog_connections_(?:shed|refused)_total\S* (\S+)$`)
 
 // sample appends a measurement of each resource.
 func (n *node) sample(samples map[string][]float64) {
