@@ -20,7 +20,7 @@ var watchedBy = map[string]string{
 
 	"Backup": "backup", "Budget": "memory", "Connectors": "connectors", "Federation": "federation", "Jobs": "memory", "Members": "placement",
 	"Mirrors": "mirrors", "Operations": "redrives", "SQL": "queries", "Shovels": "shovels", "Store": "disk", "Broker": "ready",
-	"Logs": "log",
+	"Logs": "log", "Shedder": "nodes",
 }
 
 // unwatched says why a package or a component needs no check.
