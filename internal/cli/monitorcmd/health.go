@@ -169,6 +169,7 @@ func (a *app) checkCommand() *cobra.Command {
 		a.check("disk", "Succeed if the disk works and has more free space than disk.warn-free", nil),
 		a.check("memory", "Succeed if the server uses less memory than memory.refuse-above", nil),
 		a.check("cluster", "Succeed on a single node, or if the cluster can lose one", nil),
+		a.check("nodes", "Succeed if no node has a memory alarm, a hung disk, a poor link or a crash loop, or is left behind", nil),
 		a.check("placement", "Succeed if every shard has three living replicas, and no move is blocked", nil),
 		a.check("records", "Succeed if no node lacks records that it should have", nil),
 		a.check("clock", "Succeed if the nodes' clocks agree, and log time follows them", nil),
