@@ -25,6 +25,8 @@ type proxy struct {
 	consumers          map[uint64]*remoteConsumer
 	receives           map[uint64]func()
 	clocks             []clockReading
+	// watchingReceives is set while the timer of watchReceives runs.
+	watchingReceives bool
 	// absent is set while the node is disconnected or sheds its clients, and absences counts how often that began.
 	absent   bool
 	absences int
@@ -117,9 +119,7 @@ func (q *shardQueues) attach(from record.NodeID, incarnation, round uint64, r *c
 // starts the round, and tells the other node which of the given leases are lost.
 func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []sessionLease) {
 	q := p.q
-	for _, n := range shard.SortedKeys(p.receives) {
-		p.receives[n]()
-	}
+	p.cancelReceives()
 	clear(p.receives)
 	for _, n := range shard.SortedKeys(p.consumers) {
 		// Withdraw the consumer's credit: the node resends reqConsume next, with the remaining
@@ -221,9 +221,7 @@ func (p *proxy) end() {
 		return
 	}
 	p.ended = true
-	for _, n := range shard.SortedKeys(p.receives) {
-		p.receives[n]()
-	}
+	p.cancelReceives()
 	for _, n := range shard.SortedKeys(p.sessions) {
 		p.sessions[n].Close(nil)
 	}
@@ -523,6 +521,7 @@ func (p *proxy) receive(q *Queue, number uint64, r *codec.Reader) {
 	cancel := q.receiveLocally(spec)
 	if _, waits := p.receives[number]; waits {
 		p.receives[number] = cancel
+		p.watchReceives()
 	}
 }
 

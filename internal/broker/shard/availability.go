@@ -99,8 +99,8 @@ func unavailableIn(id record.ShardID, sent bool) error {
 // unless this node has lost the leader of the metadata group too.
 func (m *Member) UnavailableError(sent bool) error {
 	n := m.node
-	if links := atomicptr.Load(&n.links); links != nil {
-		if leader := n.metadata.Leader(); leader == n.ID || n.Connected(leader) && !(*links).Silent(leader) {
+	if atomicptr.Load(&n.links) != nil {
+		if leader := n.metadata.Leader(); leader == n.ID || n.Hears(leader) {
 			return unavailableIn(m.id, sent)
 		}
 	}

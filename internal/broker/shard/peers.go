@@ -99,6 +99,12 @@ func (n *Node) Connected(node record.NodeID) bool {
 	return ok
 }
 
+// Hears reports whether there is a connection to a node, and it is not Links.Silent.
+func (n *Node) Hears(node record.NodeID) bool {
+	l := atomicptr.Load(&n.links)
+	return l != nil && n.Connected(node) && !(*l).Silent(node)
+}
+
 // Received handles a message that another node sent through its Links. Any goroutine may call
 // it.
 func (n *Node) Received(from record.NodeID, body []byte) error {

@@ -47,6 +47,10 @@ const (
 	// until the leaders have reported on it.
 	lagGrace = 5 * time.Second
 
+	// freshAlarmFor is how long after its own memory alarm a node does not take over from another node's. It is
+	// the shortest stay of shards whose load causes the alarm, and the longest wait of their publishers.
+	freshAlarmFor = 10 * time.Second
+
 	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than SlowWrite,
 	// and SlowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
 	writeWindow       = 30 * time.Second

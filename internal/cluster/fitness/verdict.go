@@ -48,6 +48,8 @@ const (
 	// lasted too long while the other nodes keep up.
 	Lagging
 	LeftBehind
+	// FreshAlarm means that the node has a memory alarm, or had one too recently to take over from another node's.
+	FreshAlarm
 	// CrashLoop means that the node's last processes have all crashed soon after their start.
 	CrashLoop
 )
@@ -75,13 +77,13 @@ func (v Verdict) Rank() int {
 	switch {
 	case v.Has(Draining | FullDisk | Unreadable | StalledDisk | HungDisk):
 		return 0
-	case v.Has(MemoryAlarm | RecentAlarm): // equal, so that an alarm which follows the load does not move it back
+	case v.Has(MemoryAlarm | FreshAlarm): // equal, so that an alarm which follows the load does not move it back at once
 		return 1
 	case v.Has(Starting | Filling | sheds):
 		return 2
 	case v.Has(PartialCut): // some clients cannot reach its shards now, while the next reasons are only a risk
 		return 3
-	case v.Has(unreliable):
+	case v.Has(unreliable | RecentAlarm):
 		return 4
 	case v.Has(NoBucket | SlowDisk):
 		return 5
@@ -101,7 +103,7 @@ func (v Verdict) Unreliable() Verdict { return v & unreliable }
 // with data, instead of refusing them. If no node has room, publishers must wait for the consumers.
 func (v Verdict) Forwards(peers []Peer) bool {
 	for _, p := range peers {
-		if v.Has(MemoryAlarm) && !p.Verdict.Has(MemoryAlarm) && p.Verdict.Rank() > 0 {
+		if v.Has(MemoryAlarm) && p.Verdict.Rank() > MemoryAlarm.Rank() {
 			return true
 		}
 	}

@@ -70,7 +70,7 @@ func (w *Window) Judge(s *Sample) Verdict {
 	if lags || v.Has(Unsettled|FullDisk|PartialCut|Unreadable|StalledDisk|sheds) {
 		w.trouble.note(settling, s.At)
 	}
-	v |= RecentAlarm.If(w.alarm.lasts(s.At))
+	v |= RecentAlarm.If(w.alarm.lasts(s.At)) | FreshAlarm.If(s.At.Sub(w.alarm.seenAt) < freshAlarmFor)
 	return v | Unsettled.If(w.trouble.lasts(s.At) || v.Has(RecentAlarm|PoorLink))
 }
 

@@ -188,6 +188,11 @@ var scripts = []struct {
 		"##############################..",
 	},
 	{
+		"after an alarm, even a relapse, a node soon takes over from another alarm", 0, FreshAlarm,
+		"m...............................m...........",
+		"###########.....................###########.",
+	},
+	{
 		"an alarm keeps the load away for a while", 0, RecentAlarm,
 		"m................................",
 		"###############################..",
@@ -261,6 +266,7 @@ func TestWhoForwards(t *testing.T) {
 	}{
 		{"no alarm", 0, 0, 0, false},
 		{"one node has room", MemoryAlarm, MemoryAlarm, 0, true},
+		{"the node with room does not take over yet", MemoryAlarm, MemoryAlarm, FreshAlarm, false},
 		{"all lack memory", MemoryAlarm, MemoryAlarm, MemoryAlarm, false},
 		{"the node with memory cannot lead", MemoryAlarm, MemoryAlarm, FullDisk, false},
 	} {

@@ -11,7 +11,7 @@ func TestSuccessor(t *testing.T) {
 	const (
 		fit, unsettled, draining = fitness.Verdict(0), fitness.Unsettled, fitness.Draining
 		full, partial, loopback  = fitness.FullDisk, fitness.PartialCut | unsettled, fitness.Loopback | unsettled
-		alarm                    = fitness.MemoryAlarm | fitness.RecentAlarm
+		alarm                    = fitness.MemoryAlarm | fitness.FreshAlarm | fitness.RecentAlarm
 	)
 	for _, c := range []struct {
 		name                    string
@@ -30,7 +30,8 @@ func TestSuccessor(t *testing.T) {
 		{"to the node that all reach", partial, partial, unsettled, 0, 2, 3},
 		{"away from loopback", loopback, unsettled, loopback, 0, 1, 2},
 		{"to the node that has memory", alarm, alarm, fit, 0, 1, 3},
-		{"an alarm does not go back where it came from", alarm | unsettled, fitness.RecentAlarm | unsettled, alarm | unsettled, 0, 2, 0},
+		{"an alarm does not go back at once", alarm | unsettled, fitness.FreshAlarm | unsettled, alarm | unsettled, 0, 2, 0},
+		{"but publishers do not wait for a probation", alarm, fitness.RecentAlarm | unsettled, alarm, 0, 1, 2},
 		{"away from a flapping link", fitness.Flapping, unsettled, unsettled, 0, 3, 3},
 		{"a present cut is worse than past crashes", partial, fitness.CrashLoop, partial, 0, 1, 2},
 	} {

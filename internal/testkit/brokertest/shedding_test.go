@@ -30,6 +30,19 @@ func TestLeasesOfANodeThatShedsAreReleased(t *testing.T) {
 	want(t, "deliveries once it sheds", other.take(), "a*")
 }
 
+// The lease of a Receive outlasts its node's connection, so the leader must not give it a record that cannot arrive.
+func TestALongPollOfASilentNodeTakesNothing(t *testing.T) {
+	n, g := withGateway(t)
+	g.CreateQueue("q").Receive(&queues.ReceiveSpec{Max: 1, For: 30_000, Wait: 20 * time.Second, Done: func([]queues.Delivery, error) {}})
+	n.Advance(time.Second)
+	g.Halt()
+	n.Linked(g.NodeID(), 0)
+	n.Advance(time.Second)
+	q := n.Queue("", "q")
+	mustPublish(t, n, q, "a")
+	want(t, "deliveries", work(t, n, q, nil).take(), "a")
+}
+
 // CreateQueue fails the test unless the answer comes at once.
 func TestDefinitionsDoNotWaitForANodeThatSheds(t *testing.T) {
 	n, g := withGateway(t)

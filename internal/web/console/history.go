@@ -183,13 +183,24 @@ func (h *history) forget() {
 	}
 }
 
+// forwardsForMemory is the value of history.alarm while other nodes store the messages of this node's clients.
+const forwardsForMemory = "forwards"
+
 // noteAlarm records an event when a resource alarm starts or ends.
 func (h *history) noteAlarm() {
 	health := ops.ResourcesOf(h.node)
 	now := list(health.Low())
+	if now == "" && health.ForwardsForMemory {
+		now = forwardsForMemory
+	}
 	switch now {
 	case h.alarm:
+	case forwardsForMemory:
+		h.noteLocked(event{Text: "Low on memory: messages are passed on to the other nodes", Bad: true})
 	case "":
+		if h.alarm == forwardsForMemory {
+			h.alarm = "memory"
+		}
 		h.noteLocked(event{Text: "There is enough " + h.alarm + " again: messages are accepted"})
 	default:
 		h.noteLocked(event{Text: "Low on " + now + ": messages are refused", Bad: true})
