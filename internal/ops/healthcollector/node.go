@@ -29,7 +29,12 @@ func observeReady(_ context.Context, c *round) (string, error) {
 	return fmt.Sprintf("%s, up for %s", c.node.Version(), time.Since(c.node.Started()).Round(time.Second)), nil
 }
 
-func observeDisk(_ context.Context, c *round) (string, error) { return c.disk(c.broker.Health()), nil }
+func observeDisk(_ context.Context, c *round) (string, error) {
+	if c.node.Members().Fitness().Has(fitness.HungDisk) {
+		c.add(health.DiskFailed, c.self, "the disk completes no write, so this node has shed its clients")
+	}
+	return c.disk(c.broker.Health()), nil
+}
 
 func (c *round) disk(h shard.Health) (summary string) {
 	free := display.Size(h.Free) + " free of " + display.Size(h.Total)
@@ -155,7 +160,7 @@ func (c *round) nodes(s *membership.Status) (summary string) {
 		n := &s.Nodes[i]
 		node, verdict := health.NodeObject(n.ID), n.Verdict
 		if node == c.self {
-			verdict &^= fitness.MemoryAlarm // the check "memory" has it
+			verdict &^= fitness.MemoryAlarm | fitness.HungDisk // the checks "memory" and "disk" have them
 		}
 		for _, x := range nodeCodes {
 			if verdict.Has(x.reason) {
