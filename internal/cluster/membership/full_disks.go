@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -37,10 +38,23 @@ func (m *Manager) watchDisks(s *member.Snapshot) {
 	m.watch.noteFull(full, m.env.Now())
 	for _, id := range m.broker.Shards() {
 		if g := m.host.Group(id); g != nil {
-			g.SetMajorityFull(full != nil && majorityFull(g.Status().Voters, m.reports.get))
+			g.SetMajorityFull(full != nil && m.needsFullVoter(g.Status()))
 		}
 	}
 	m.broker.SetFullNodes(full)
+}
+
+// needsFullVoter is majorityFull for a group on this node. A voter that only the leader reaches is taken to have room,
+// since the leader refuses the records otherwise.
+func (m *Manager) needsFullVoter(group replica.Status) bool {
+	leader := m.reports.get(group.Leader)
+	return majorityFull(group.Voters, func(id record.NodeID) *report {
+		r := m.reports.get(id)
+		if r == nil && leader != nil && leader.reaches(id) {
+			return &report{}
+		}
+		return r
+	})
 }
 
 // majorityFull reports whether a group needs a voter with a full disk for its majority.
