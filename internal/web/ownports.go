@@ -52,13 +52,12 @@ func withOwnPortAPIs(n ops.Node, h http.Handler) http.Handler {
 // shedUnlessRead sheds and refuses an API's requests on the HTTP port as its own port does, except for
 // GET and HEAD: operators need those in an outage, and none of them is a stream.
 func shedUnlessRead(n ops.Node, h http.Handler) http.Handler {
-	shed := n.Shedder().Port("http").ShedRequests(h)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet || r.Method == http.MethodHead {
 			h.ServeHTTP(w, r)
 			return
 		}
-		shed.ServeHTTP(w, r)
+		n.Shedder().Port("http").ShedRequests(h).ServeHTTP(w, r)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/fitness"
 	"github.com/polylog-mq/polylog/internal/record"
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -266,11 +267,18 @@ func (r *roster) unfinished() string {
 // settleTime is how long no leader must change for the leaders to count as settled.
 const settleTime = 2 * time.Second
 
+// probationOutlastsRun reports whether the healing phase is nearly over, and a node still waits before it leads again.
+// After many faults that wait is longer than the phase.
+func (w *world) probationOutlastsRun() bool {
+	return w.clock.Mono() >= w.healAt+w.o.Liveness-5*settleTime &&
+		slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.down && n.members.Fitness().Has(fitness.Unsettled) })
+}
+
 // unsettled returns "" once the data shards' leaders are spread evenly and stay where they are.
 // Every group has a leader.
 func (r *roster) unsettled() string {
 	w := r.w
-	demoted := w.leader(record.MetadataShard).seesSlowDisk() // that may outlast the run
+	demoted := w.leader(record.MetadataShard).seesSlowDisk() || w.probationOutlastsRun()
 	terms, leads := record.Term(0), map[*node]int{}
 	for g := range w.groupCount() {
 		n := w.leader(g)
