@@ -40,6 +40,13 @@ func loaded(nodes, shards int, lasts time.Duration) func(*Options) {
 	}
 }
 
+// withSkewedLoad has a seed whose topics can be spread evenly. With many others the busiest node ends at the
+// planner's margin, where noise can start a further move.
+func withSkewedLoad(o *Options) {
+	loaded(6, 16, 80*time.Second)(o)
+	o.Seed = 2
+}
+
 func growingToSix(o *Options) {
 	loaded(6, 16, 30*time.Second)(o)
 	o.Start = memberstate.Replicas

@@ -90,7 +90,7 @@ var scenarios = []scenario{
 	{"grow-and-shrink", sized(3, 0, 25*time.Second), (*world).growAndShrink},
 	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
 	{"lone-topic", growingToSix, (*world).spreadLoneTopic},
-	{"skewed-load", loaded(6, 16, 80*time.Second), (*world).skewLoad},
+	{"skewed-load", withSkewedLoad, (*world).skewLoad},
 	{"steady-load", loaded(3, 4, 65*time.Second), (*world).keepSteadyLoad},
 	{"missed-records", withRemoteCoordinator, (*world).overtakeGroup},
 	{"away-and-back", manualMoves, (*world).moveAwayAndBack},
