@@ -10,6 +10,9 @@ import (
 
 // This file tells the operator what to do next about a node or a shard.
 
+// askAnotherNode replaces advice that would make the operator give up a healthy node.
+const askAnotherNode = "ask another node first, because this node's own link is unsteady"
+
 // NodeAdvice returns what to do about a node that is lost, retiring or full, or "" for any other.
 func (s *Status) NodeAdvice(n *NodeStatus) string {
 	retire := fmt.Sprintf("'polylog cluster retire %d'", n.ID)
@@ -24,6 +27,8 @@ func (s *Status) NodeAdvice(n *NodeStatus) string {
 		return s.fullDiskAdvice(n)
 	case n.Reachable():
 		return ""
+	case s.poorLink:
+		return askAnotherNode
 	case n.Gateway:
 		return "start it, or remove it with " + retire
 	case lost >= 0:
@@ -47,6 +52,8 @@ func (s *Status) ShardAdvice(shard *ShardStatus) string {
 		return fmt.Sprintf("wait while node %d recovers shard %d; its log shows the progress", shard.keeper, shard.ID)
 	case !s.needsRecovery(shard):
 		return ""
+	case s.poorLink:
+		return askAnotherNode
 	}
 	if retired := slices.DeleteFunc(slices.Clone(shard.Voters), s.notRetired); 2*len(retired) > len(shard.Voters) {
 		return "continue with " + s.recoverCommand(shard)

@@ -137,6 +137,14 @@ func TestHealthPointsToRecovery(t *testing.T) {
 	}
 }
 
+func TestNodeWithAPoorLinkBlamesNoOther(t *testing.T) {
+	shard := ShardStatus{Voters: []record.NodeID{1, 2, 3}, Unavailable: true}
+	s := Status{poorLink: true, Nodes: []NodeStatus{{Node: &member.Node{ID: 1}, State: Unreachable}}, Shards: []ShardStatus{shard}}
+	if ofNode, ofShard := s.NodeAdvice(&s.Nodes[0]), s.ShardAdvice(&shard); ofNode != askAnotherNode || ofShard != askAnotherNode {
+		t.Errorf("got %q and %q", ofNode, ofShard)
+	}
+}
+
 func TestAdviceForANode(t *testing.T) {
 	voters, others := []record.NodeID{1, 2, 3}, []record.NodeID{2, 3, 4}
 	for _, c := range []struct {

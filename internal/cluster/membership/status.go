@@ -30,6 +30,8 @@ type Status struct {
 	Settled bool
 	// spread means that there are more than three nodes with data.
 	spread bool
+	// poorLink means that this node's own link is at fault, so the nodes that it misses may be well.
+	poorLink bool
 	// lastNode is the highest id that a node has had.
 	lastNode record.NodeID
 	// upgradeWaits is the result of Manager.upgradeWaitsFor.
@@ -169,6 +171,7 @@ func (m *Manager) Status() Status {
 // status is Status without the planner's part. Its time is linear in the nodes and the shards.
 func (m *Manager) status(members *member.Snapshot) Status {
 	s := Status{Alone: !members.Founded(), spread: members.Size() > member.Replicas, upgradeWaits: m.upgradeWaitsFor(members)}
+	s.poorLink = m.Fitness().Has(fitness.Flapping | fitness.PoorLink)
 	nodes, leaders := members.Nodes(), m.reports.leaders()
 	s.Nodes, s.lastNode = make([]NodeStatus, len(nodes)), members.LastNode()
 	for i, n := range nodes {
