@@ -178,7 +178,8 @@ func (w *watermark) look() {
 	w.last.Store(&m)
 	switch {
 	case m.Low && !was:
-		w.log.Error("memory use is above the limit: records are refused until it falls; reads, commits and deletes continue",
+		w.log.Error("memory use is above the limit: records are refused until it falls, unless other nodes take the shards over; "+
+			"reads, commits and deletes continue",
 			"used-bytes", m.Used, "limit-bytes", m.Limit)
 	case was && !m.Low:
 		w.log.Info("memory use is below the limit: records are accepted again", "used-bytes", m.Used, "limit-bytes", m.Limit)

@@ -50,7 +50,7 @@ const (
 var brokerCodes = []Entry{
 	{
 		NotReady, on(Check), "", Critical, risk,
-		"The server is starting, is stopping or has failed.",
+		"The server is starting, is stopping, has failed, or sheds its clients.",
 		"Wait for the start, or read the server's log.",
 	},
 	{
@@ -91,7 +91,7 @@ var brokerCodes = []Entry{
 	{
 		MemoryFull, on(Node), "memory", Critical, stopped,
 		"The node uses more than `memory.refuse-above`.",
-		"Give the node more memory, or reduce its connections and jobs.",
+		"Raise memory.refuse-above, give the node more memory, or reduce its connections and jobs.",
 	},
 	{
 		JobsSuspended, on(Node), "memory", Warning, risk,

@@ -26,7 +26,14 @@ import (
 )
 
 func observeReady(_ context.Context, c *round) (string, error) {
+	c.shedding(c.node.Members().Fitness())
 	return fmt.Sprintf("%s, up for %s", c.node.Version(), time.Since(c.node.Started()).Round(time.Second)), nil
+}
+
+func (c *round) shedding(own fitness.Verdict) {
+	if !own.Serves() {
+		c.add(health.NotReady, checkObject("ready"), "the server refuses clients, because it %s", own.Predicate())
+	}
 }
 
 func observeDisk(_ context.Context, c *round) (string, error) {
@@ -79,7 +86,9 @@ func observeMemory(_ context.Context, c *round) (string, error) {
 func (c *round) memory(h shard.Health, jobs *job.Runtime) (summary string) {
 	m := h.Memory
 	summary = display.Size(m.Used) + " used"
-	if m.Limit > 0 {
+	if m.Low && !m.Exhausted() {
+		summary += ", and memory.refuse-above is 0%"
+	} else if m.Limit > 0 {
 		summary += " of " + display.Size(m.Limit)
 	}
 	var suspended []job.Usage

@@ -70,8 +70,8 @@ func TestResources(t *testing.T) {
 		}
 		return judged("certificates", func(c *round) string { return c.certificates(all, now) })
 	}
-	lowMemory := func(forwards bool) string {
-		h := shard.Health{Memory: shard.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}, ForwardsForMemory: forwards}
+	lowMemory := func(limit uint64, forwards bool) string {
+		h := shard.Health{Memory: shard.Memory{Used: 2 << 30, Limit: limit, Low: true}, ForwardsForMemory: forwards}
 		return judged("memory", func(c *round) string { return c.memory(h, nil) })
 	}
 	schemas := func(u subject.Usage) string { return judged("schemas", func(c *round) string { return c.schemas(u) }) }
@@ -81,8 +81,9 @@ func TestResources(t *testing.T) {
 		{disk(store.DiskFull, 0), "critical: 5.0 MiB free"},
 		{disk(store.DiskFull, 72<<20), "critical: 5.0 MiB free of 3.0 GiB: messages are refused until 72.0 MiB are free"},
 		{disk(store.Dead, 0), "critical: the storage has failed: EIO"},
-		{lowMemory(false), "critical: 2.0 GiB used of 1.0 GiB: messages are refused"},
-		{lowMemory(true), "critical: 2.0 GiB used of 1.0 GiB: this node has handed its shards over"},
+		{lowMemory(1, false), "critical: 2.0 GiB used, and memory.refuse-above is 0%: messages are refused"},
+		{lowMemory(1<<30, false), "critical: 2.0 GiB used of 1.0 GiB: messages are refused"},
+		{lowMemory(1<<30, true), "critical: 2.0 GiB used of 1.0 GiB: this node has handed its shards over"},
 		{items(89, 100, 57<<20), "ok"},
 		{items(90, 0, 0), "ok"},
 		{items(90, 100, 0), "warning: Redis strings"},
@@ -93,6 +94,16 @@ func TestResources(t *testing.T) {
 		{schemas(subject.Usage{Versions: 79_999, Bytes: 100 << 20}), "ok"},
 		{schemas(subject.Usage{Versions: 80_000}), "warning"},
 		{schemas(subject.Usage{Versions: 50_000, Bytes: 103 << 20}), "warning"},
+	})
+}
+
+func TestSheddingNodeIsNotReady(t *testing.T) {
+	ready := func(v fitness.Verdict) string {
+		return judged("ready", func(c *round) string { c.shedding(v); return "" })
+	}
+	wantPrefixes(t, [][2]string{
+		{ready(fitness.Draining | fitness.MemoryAlarm), "ok"},
+		{ready(fitness.HungDisk | fitness.StalledDisk), "critical: the server refuses clients, because it has a hung disk"},
 	})
 }
 

@@ -230,7 +230,7 @@ var memoryRules = []nodeRule{{
 }, {
 	apitypes.ReviewFailed,
 	func(s *nodeSetup) string {
-		return problemIf(s.MemoryLow, "more memory is in use than memory.refuse-above allows, so messages are refused")
+		return problemIf(s.MemoryLow, "more memory is in use than memory.refuse-above allows, so this node accepts no messages for its shards")
 	},
 	"give the node more memory, or raise memory.refuse-above",
 }}
