@@ -51,12 +51,12 @@ const (
 	// the shortest stay of shards whose load causes the alarm, and the longest wait of their publishers.
 	freshAlarmFor = 10 * time.Second
 
-	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than SlowWrite,
-	// and SlowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
-	writeWindow       = 30 * time.Second
-	leastWriteSamples = 10
+	// SlowWrite is the typical time of a write above which a disk is steadily slow, if that is also SlowFactor
+	// times the other nodes'. The time is that of the last writeWindow, with leastWriteSamples seconds of writes.
 	SlowWrite         = 100 * time.Millisecond
 	SlowFactor        = 5
+	writeWindow       = 30 * time.Second
+	leastWriteSamples = 10
 
 	// A node is in a crash loop once loopCrashes processes in a row have each crashed within longestLoopLife.
 	loopCrashes     = 3
