@@ -219,6 +219,12 @@ sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three no
 postgres-crash: build ## PostgreSQL to a topic and back with 20 kills, the same on three nodes, and a transaction of 1 GB; needs PostgreSQL
 	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -cluster-faults 8 -large 1024
 
+EMULATORS := $(CURDIR)/bin/emulators
+clouds: build ## tiers, and a cluster's backup and restore, in emulators of Azure's and Google's buckets; needs Node.js 20 and npm
+	npm install --prefix $(EMULATORS) --no-audit --no-fund --ignore-scripts --loglevel=error azurite@3.37.0
+	GOBIN=$(EMULATORS) $(GO) install github.com/fsouza/fake-gcs-server@v1.56.1
+	$(E2E) -v ./tiers -run 'TestAzurite|TestFakeGCS' -azurite $(EMULATORS)/node_modules/.bin/azurite-blob -fake-gcs $(EMULATORS)/fake-gcs-server
+
 mirror-clusters: build ## mirror a cluster whose nodes are killed in turn into one with four nodes and a gateway
 	$(E2E) ./mirror -run TestClusters -clusters
 

@@ -134,7 +134,7 @@ func refuseRestore(ctx context.Context, err error, then string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	r := &Refusal{Setting: "restore.from", Err: err, Way: "check the URL and the settings tier.credentials and tier.access-key"}
+	r := &Refusal{Setting: "restore.from", Err: err, Way: "check the URL and tier.credentials, and the key for that store, such as tier.access-key"}
 	switch {
 	case errors.Is(err, backup.ErrWhichTimeline):
 		r.Setting, r.Way = "restore.timeline", "choose one with --restore-timeline; the newest may be that of a drill"

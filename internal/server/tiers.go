@@ -29,17 +29,36 @@ func (s *Server) prepareBucket() (o tiers.Options, err error) {
 	return tierOptions(&s.opts.Config.Tier)
 }
 
-func tierOptions(c *config.Tier) (tiers.Options, error) {
+// bucketCredentials reads the files with the keys.
+func bucketCredentials(c *config.Tier) (bucket.Credentials, error) {
 	keys := bucket.Credentials{AccessKey: c.AccessKey, Role: c.Credentials == config.CredentialsRole}
-	if c.SecretKeyFile != "" {
-		secret, err := textfile.ReadFile(c.SecretKeyFile)
-		keys.SecretKey = string(bytes.TrimSpace(secret))
-		if err == nil && keys.SecretKey == "" {
-			err = fmt.Errorf("%s is empty", c.SecretKeyFile)
+	for _, file := range []struct {
+		setting, path string
+		key           *string
+	}{
+		{"tier.secret-key-file", c.SecretKeyFile, &keys.SecretKey},
+		{"tier.azure-key-file", c.AzureKeyFile, &keys.AzureKey},
+		{"tier.google-key-file", c.GoogleKeyFile, &keys.GoogleKey},
+	} {
+		if file.path == "" {
+			continue
+		}
+		secret, err := textfile.ReadFile(file.path)
+		*file.key = string(bytes.TrimSpace(secret))
+		if err == nil && *file.key == "" {
+			err = fmt.Errorf("%s is empty", file.path)
 		}
 		if err != nil {
-			return tiers.Options{}, &Refusal{Setting: "tier.secret-key-file", Err: err, Way: "name a file that holds the secret key"}
+			return keys, &Refusal{Setting: file.setting, Err: err, Way: "name a file that holds the secret key"}
 		}
+	}
+	return keys, nil
+}
+
+func tierOptions(c *config.Tier) (tiers.Options, error) {
+	keys, err := bucketCredentials(c)
+	if err != nil {
+		return tiers.Options{}, err
 	}
 	o := tiers.Options{
 		URL: c.URL, UploadRate: int64(c.UploadRate),
@@ -50,12 +69,12 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 	if c.URL == "" {
 		return o, nil
 	}
-	_, err := o.Open(c.URL)
+	_, err = o.Open(c.URL)
 	if len(c.URL) > tier.MaxURLLen {
 		err = fmt.Errorf("the URL is longer than %d bytes", tier.MaxURLLen)
 	}
 	if err != nil {
-		return o, &Refusal{Setting: "tier.url", Err: err, Way: "name a bucket as s3://BUCKET/PREFIX, or a folder as file:///FOLDER; a prefix may have ASCII letters, digits, '-', '_', '.' and '/'"}
+		return o, &Refusal{Setting: "tier.url", Err: err, Way: "check the URL and the credentials against docs/operate/object-storage.md; a prefix may have ASCII letters, digits, '-', '_', '.' and '/'"}
 	}
 	return o, nil
 }

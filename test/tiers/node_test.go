@@ -1,6 +1,6 @@
 // Package tiers tests object storage with the real binary and real clients: reading tiered records,
 // failures of the bucket, new replicas, and restoring a destroyed cluster. The bucket is a folder,
-// and in seaweed_linux_test.go an S3 server.
+// in seaweed_linux_test.go an S3 server, and in clouds_linux_test.go an emulator of Azure or Google.
 package tiers
 
 import (

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -185,6 +186,10 @@ func (t *Tiers) nextStep(s *tier.Setting) func(done func(error)) {
 
 // propose writes a marker to this node's URL and proposes that place, if it has all objects.
 func (t *Tiers) propose(s *tier.Setting, done func(error)) {
+	if bucket.AtAzureOrGoogle(t.opts.URL) && !t.node.Has(member.CloudBuckets) {
+		done(fmt.Errorf("a bucket of Azure or Google needs feature level %d: finish the upgrade", member.CloudBuckets.Level()))
+		return
+	}
 	t.requireObjects(t.opts.URL, unlessFailed(done, func() {
 		t.background(requestTimeout, func(ctx context.Context) {
 			place, err := t.newPlace(ctx, s)

@@ -6,6 +6,7 @@ import "errors"
 type Tier struct {
 	URL                                   string
 	Credentials, AccessKey, SecretKeyFile string
+	AzureKeyFile, GoogleKeyFile           string
 	CacheBytes                            Amount
 	UploadRate                            Size
 	DualStack                             bool
@@ -29,11 +30,11 @@ func (t *Tier) check() error {
 
 var tierSettings = []setting{
 	{
-		"tier.url", "object storage for old records and the backup: s3://BUCKET/PREFIX?region=REGION, or file:///FOLDER that all nodes share; the cluster remembers it. Empty: the cluster's, if it has one",
+		"tier.url", "object storage for old records and the backup: s3://BUCKET/PREFIX?region=REGION, azblob://CONTAINER/PREFIX?account=NAME, gs://BUCKET/PREFIX, or file:///FOLDER that all nodes share; the cluster remembers it. Empty: the cluster's, if it has one",
 		func(c *Config) any { return &c.Tier.URL }, nil,
 	},
 	{
-		"tier.credentials", "how this node signs its requests to S3: keys (tier.access-key; anonymous without one), or role (of the pod, the container or the instance)",
+		"tier.credentials", "how this node signs its requests: keys (tier.access-key, tier.azure-key-file or tier.google-key-file; anonymous without one), or role (the identity of the pod, the container or the instance)",
 		func(c *Config) any { return &c.Tier.Credentials }, oneOf(CredentialsKeys, CredentialsRole),
 	},
 	{
@@ -43,6 +44,14 @@ var tierSettings = []setting{
 	{
 		"tier.secret-key-file", "file with the secret of that access key",
 		func(c *Config) any { return &c.Tier.SecretKeyFile }, nil,
+	},
+	{
+		"tier.azure-key-file", "file with the key of the storage account, for azblob://; it is used instead of a role",
+		func(c *Config) any { return &c.Tier.AzureKeyFile }, nil,
+	},
+	{
+		"tier.google-key-file", "JSON file with the key of a service account, for gs://; it is used instead of a role",
+		func(c *Config) any { return &c.Tier.GoogleKeyFile }, nil,
 	},
 	{
 		"tier.dual-stack", "use Amazon's hosts for both IPv4 and IPv6, which a private endpoint or a firewall may not know; false: those for IPv4 only",

@@ -30,6 +30,8 @@ const (
 	LastingSubscriptions
 	// FitnessReports means that a status report has all reasons of its node's verdict.
 	FitnessReports
+	// CloudBuckets means that the bucket may be one of Azure or Google, which the previous release cannot open.
+	CloudBuckets
 	capabilities
 )
 
@@ -40,6 +42,7 @@ var levels = [capabilities]uint32{
 	DeadLetterStrategy:   3,
 	LastingSubscriptions: 3,
 	FitnessReports:       5,
+	CloudBuckets:         5,
 }
 
 // Level returns the feature level that brings the capability.

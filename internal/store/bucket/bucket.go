@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -49,17 +50,19 @@ var (
 	ErrInvalid = errors.New("invalid use of a bucket")
 )
 
-// Credentials say how a node signs its requests to S3. A folder ignores them. With the zero
-// value, requests are anonymous.
+// Credentials say how a node signs its requests. A folder ignores them. Each cloud has its own key, so that a node
+// can read from one while it moves to another. With the zero value, requests are anonymous.
 type Credentials struct {
-	// AccessKey and SecretKey are static keys. SessionToken accompanies temporary ones.
+	// AccessKey and SecretKey are static keys for S3. SessionToken accompanies temporary ones.
 	AccessKey, SecretKey, SessionToken string
-	// Role uses the role of the pod (web identity), the container or the instance, in place of
-	// static keys. Nothing else makes a node contact a metadata address.
+	// AzureKey is a storage account's key in Base64, and GoogleKey the JSON file of a service account's key.
+	AzureKey, GoogleKey string
+	// Role uses the identity of the pod, the container or the instance at a store for which there is
+	// no key. Nothing else makes a node contact a metadata address.
 	Role bool
 }
 
-// Access says how a node reaches S3.
+// Access says how a node reaches a store.
 type Access struct {
 	Credentials Credentials
 	// NoDualStack chooses Amazon's hosts that have only IPv4 addresses, as private endpoints may require.
@@ -71,10 +74,15 @@ type Access struct {
 //	file:///mnt/shared/polylog
 //	s3://NAME/PREFIX?region=eu-west-1
 //	s3://NAME/PREFIX?endpoint=http://127.0.0.1:8333
+//	azblob://CONTAINER/PREFIX?account=NAME
+//	gs://NAME/PREFIX
 //
 // The folder or the bucket must exist: a folder that is missing may be a volume that is not
 // mounted.
-func Open(rawURL string, a Access) (Bucket, error) {
+func Open(rawURL string, a Access) (Bucket, error) { return open(rawURL, a, nil) }
+
+// open sends all requests through transport, also those for credentials. If transport is nil, it uses a default.
+func open(rawURL string, a Access, transport http.RoundTripper) (Bucket, error) {
 	u, err := url.Parse(rawURL)
 	if err != nil { // the message would repeat the URL, which may contain a secret
 		return nil, fmt.Errorf("%w: the URL cannot be parsed: %w", ErrInvalid, errors.Unwrap(err))
@@ -86,9 +94,22 @@ func Open(rawURL string, a Access) (Bucket, error) {
 	case "file":
 		return openFolder(u)
 	case "s3":
-		return openS3(u, a, nil)
+		return openS3(u, a, transport)
+	case azureScheme, googleScheme:
+		return openREST(u, &a.Credentials, transport)
 	}
-	return nil, fmt.Errorf("%w: the URL must start with file:// or s3://", ErrInvalid)
+	return nil, fmt.Errorf("%w: the URL must start with s3://, azblob://, gs:// or file://", ErrInvalid)
+}
+
+const (
+	azureScheme  = "azblob"
+	googleScheme = "gs"
+)
+
+// AtAzureOrGoogle reports whether a URL names a bucket of those clouds' own APIs.
+func AtAzureOrGoogle(rawURL string) bool {
+	u, err := url.Parse(rawURL)
+	return err == nil && (u.Scheme == azureScheme || u.Scheme == googleScheme)
 }
 
 // CheckKey returns ErrInvalid unless the key is valid in every kind of bucket. Its parts consist

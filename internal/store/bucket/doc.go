@@ -1,5 +1,6 @@
 // Package bucket is the object storage that holds tiered records and backups (ADR 49): a folder
-// that all nodes share (file://), or a bucket of S3 or a compatible store (s3://).
+// that all nodes share (file://), a bucket of S3 or a compatible store (s3://), a container of
+// Azure (azblob://), or a bucket of Google (gs://).
 //
 // The interface has only the operations that all such stores implement alike. It has no
 // multipart uploads, renames or conditional writes.

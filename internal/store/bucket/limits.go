@@ -10,6 +10,11 @@ const (
 	maxFolderCalls = 64
 	// maxS3Attempts bounds the requests of one call. Callers retry too, at their own pace.
 	maxS3Attempts = 3
+	// restRetry is the same for Azure and Google: how long after its first failure a request is still repeated.
+	restRetry = 100 * time.Millisecond
+	// maxPageBytes bounds a page of their listings, and maxRefusalBytes what is read of any other response without an object.
+	maxPageBytes    = 32 << 20
+	maxRefusalBytes = 64 << 10
 	// The pause between the attempts of a Retry doubles from firstRetryPause to lastRetryPause.
 	firstRetryPause = 50 * time.Millisecond
 	lastRetryPause  = 5 * time.Second
@@ -18,6 +23,8 @@ const (
 	// Buffers are reused by size, in multiples of bufferStep. From largeBufferBytes on they share one pool.
 	bufferStep       = 128 << 10
 	largeBufferBytes = 16 << 20
-	// roleTimeout bounds a request for the keys of a role.
+	// roleTimeout bounds a request for the keys of a role, or for an access token.
 	roleTimeout = 10 * time.Second
+	// tokenMargin is how long before its expiry an access token is replaced.
+	tokenMargin = time.Minute
 )

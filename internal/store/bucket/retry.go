@@ -44,8 +44,10 @@ func (r Retry) Do(ctx context.Context, call func() error) error {
 	return err
 }
 
-// transient includes errNoRole, because a role's keys are renewed over the network during long work.
-func transient(err error) bool { return errors.Is(err, ErrUnavailable) || errors.Is(err, errNoRole) }
+// transient includes errNoRole and errNoToken, because credentials are renewed over the network during long work.
+func transient(err error) bool {
+	return errors.Is(err, ErrUnavailable) || errors.Is(err, errNoRole) || errors.Is(err, errNoToken)
+}
 
 // Wrap returns a bucket whose calls are repeated. A listing still reports each object once.
 func (r Retry) Wrap(b Bucket) Bucket {

@@ -6,11 +6,11 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -43,16 +43,14 @@ func openS3(u *url.URL, a Access, transport http.RoundTripper) (Bucket, error) {
 
 // newS3 is openS3 with a transport of its own for a role's keys.
 func newS3(u *url.URL, a Access, transport, roleTransport http.RoundTripper) (*s3, error) {
-	b := &s3{name: u.Host, prefix: strings.Trim(u.Path, "/")}
+	b := &s3{name: u.Host}
 	if err := s3utils.CheckValidBucketName(b.name); err != nil || strings.Contains(b.name, ":") {
 		return nil, fmt.Errorf("%w: %q is not the name of a bucket; write s3://NAME/PREFIX, and add ?endpoint=URL for a store other than Amazon's",
 			ErrInvalid, b.name)
 	}
-	if b.prefix != "" {
-		if err := CheckKey(b.prefix); err != nil {
-			return nil, err
-		}
-		b.prefix += "/"
+	var err error
+	if b.prefix, err = keyPrefix(u); err != nil {
+		return nil, err
 	}
 	host, o, err := s3Options(u)
 	if err == nil && transport == nil {
@@ -75,21 +73,16 @@ func newS3(u *url.URL, a Access, transport, roleTransport http.RoundTripper) (*s
 // s3Options returns the host and the options that the parameters of a URL name. Without a region,
 // the client asks Amazon for the bucket's, and assumes us-east-1 at other stores.
 func s3Options(u *url.URL) (host string, o *minio.Options, err error) {
-	query, err := url.ParseQuery(u.RawQuery)
+	query, err := parameters(u, "endpoint", "region")
 	if err != nil {
 		return "", nil, err
-	}
-	for name := range query {
-		if name != "endpoint" && name != "region" {
-			return "", nil, fmt.Errorf("the URL has the parameter %q; only endpoint and region are known", name)
-		}
 	}
 	o = &minio.Options{Secure: true, Region: query.Get("region"), MaxRetries: maxS3Attempts}
 	if !query.Has("endpoint") {
 		return "s3.amazonaws.com", o, nil
 	}
-	e, err := url.Parse(query.Get("endpoint"))
-	if err != nil || e.Scheme != "http" && e.Scheme != "https" || e.Host == "" || e.User != nil || strings.Trim(e.Path, "/") != "" {
+	e, err := parseEndpoint(query.Get("endpoint"))
+	if err != nil || strings.Trim(e.Path, "/") != "" {
 		return "", nil, errors.New("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
 	o.Secure, o.Region = e.Scheme == "https", cmp.Or(o.Region, s3utils.GetRegionFromURL(*e), "us-east-1")
@@ -154,10 +147,11 @@ func (b *s3) Put(ctx context.Context, key string, data []byte) error {
 	return b.explain("writing", key, b.upload(ctx, key, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), nil, false))
 }
 
-// upload sends a CRC-32C, which a store that has verified it repeats in its response. At any other
-// store it sends the object again, and all later ones, with a Content-MD5 header. All stores verify
-// that, but MD5 takes thirty times as long. The signature covers either header, so the body needs no
-// second hash. With onlyNew, the store is asked to refuse a key that exists.
+// upload sends a CRC-32C, which a store that has verified it repeats in its response. Any other
+// store gets all later objects with a Content-MD5 header. All stores verify that, but MD5 takes thirty
+// times as long. The first object is sent again unless its ETag is its MD5, because replacing an object
+// may need a further right. The signature covers either header, so the body needs no second hash. With
+// onlyNew, the store is asked to refuse a key that exists.
 func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string, onlyNew bool) error {
 	whole := func() io.Reader { return io.NewSectionReader(content, 0, content.Size()) }
 	put := func(contentMD5 string, headers map[string]string) (minio.UploadInfo, error) {
@@ -168,6 +162,7 @@ func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, 
 		}
 		return b.client.PutObject(ctx, b.name, b.prefix+key, whole(), content.Size(), contentMD5, "", o)
 	}
+	var storedETag string
 	if !b.needsMD5.Load() {
 		crc, err := minio.ChecksumCRC32C.ChecksumReader(whole())
 		if err != nil {
@@ -177,11 +172,17 @@ func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, 
 		if err == nil && info.ChecksumCRC32C == crc.Encoded() || err != nil && !mayRefuseChecksum(err) {
 			return err
 		}
-		onlyNew = onlyNew && err != nil // after a success, the object that exists is this one
+		if err == nil {
+			b.needsMD5.Store(true)
+			storedETag, onlyNew = info.ETag, false // the object that exists is this one
+		}
 	}
 	sum := md5.New()
 	if _, err := io.Copy(sum, whole()); err != nil {
 		return err
+	}
+	if strings.EqualFold(storedETag, hex.EncodeToString(sum.Sum(nil))) {
+		return nil
 	}
 	_, err := put(base64.StdEncoding.EncodeToString(sum.Sum(nil)), map[string]string{})
 	if err == nil {
@@ -202,13 +203,9 @@ func (b *s3) Get(ctx context.Context, key string, offset, length int64) ([]byte,
 		return nil, err
 	}
 	var o minio.GetObjectOptions
-	if length >= 0 && length < math.MaxInt64-offset {
-		o.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1)) // HTTP has no empty range
-	} else {
-		length = math.MaxInt64
-		if offset > 0 {
-			o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-		}
+	wanted := newByteRange(offset, length)
+	if header := wanted.header(); header != "" {
+		o.Set("Range", header)
 	}
 	body, info, header, err := b.client.GetObject(ctx, b.name, b.prefix+key, o)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable { // the object ends before the offset
@@ -218,15 +215,8 @@ func (b *s3) Get(ctx context.Context, key string, offset, length int64) ([]byte,
 		return nil, b.explain("reading", key, err)
 	}
 	defer body.Close()
-	if offset > 0 && info.Size != 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)) {
-		return nil, b.explain("reading", key, errors.New("the store did not return the requested range"))
-	}
-	// The HTTP client fails the read if the body is shorter than its Content-Length.
-	data := bytes.NewBuffer(Buffer(int(min(max(info.Size, 0), length, maxReservedBytes)) + bytes.MinRead))
-	if _, err := data.ReadFrom(io.LimitReader(body, length)); err != nil {
-		return nil, b.explain("reading", key, err)
-	}
-	return data.Bytes(), nil
+	data, err := wanted.read(body, info.Size, header)
+	return data, b.explain("reading", key, err)
 }
 
 func (b *s3) Delete(ctx context.Context, key string) error {

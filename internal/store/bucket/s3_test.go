@@ -11,7 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -69,11 +69,7 @@ func (m *mockS3) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (m *mockS3) open(location string, c bucket.Credentials) bucket.Bucket {
 	m.t.Helper()
-	u, err := url.Parse("s3://" + location + "?endpoint=" + m.server.URL)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	b, err := bucket.OpenS3(u, bucket.Access{Credentials: c}, m)
+	b, err := bucket.OpenThrough("s3://"+location+"?endpoint="+m.server.URL, bucket.Access{Credentials: c}, m)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -168,6 +164,25 @@ func TestS3FallsBackToMD5(t *testing.T) {
 		if err != nil || got != c.want || len(m.objects.Keys()) != 2 {
 			t.Errorf("%s: the requests are %q, want %q; the bucket has %v: %v", name, got, c.want, m.objects.Keys(), err)
 		}
+	}
+}
+
+// Google's S3 API ignores the CRC-32C, and needs the right to delete for replacing an object.
+func TestS3ReplacesNoObjectThatItsETagConfirms(t *testing.T) {
+	var uploads atomic.Int32
+	m := startS3(t, func(w http.ResponseWriter, r *http.Request) bool {
+		uploads.Add(1)
+		if r.Header.Get(crcHeader) == "" {
+			return false
+		}
+		body, _ := io.ReadAll(r.Body)
+		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(body)))
+		return true
+	})
+	b := m.open("logs", staticKeys)
+	err := errors.Join(b.Put(t.Context(), "a", []byte("one")), b.Put(t.Context(), "b", []byte("two")))
+	if err != nil || uploads.Load() != 2 || !slices.Equal(m.objects.Keys(), []string{"b"}) {
+		t.Errorf("%d uploads, of which %v had an MD5: %v", uploads.Load(), m.objects.Keys(), err)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -102,8 +101,7 @@ func TestTargetWithoutDualStack(t *testing.T) {
 func TestBucketWithoutDualStack(t *testing.T) {
 	for _, off := range []bool{false, true} {
 		var got hostOf
-		b, err := bucket.OpenS3(&url.URL{Host: "logs", RawQuery: "region=eu-west-1"},
-			bucket.Access{Credentials: staticKeys, NoDualStack: off}, &got)
+		b, err := bucket.OpenThrough("s3://logs?region=eu-west-1", bucket.Access{Credentials: staticKeys, NoDualStack: off}, &got)
 		if err == nil {
 			err = b.Put(t.Context(), "a", nil)
 		}
