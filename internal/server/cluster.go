@@ -175,6 +175,9 @@ func (s *Server) upgradeWaitsFor() string {
 
 // WaitsFor says what a starting server waits for. Once it has a Broker, that may be "".
 func (s *Server) WaitsFor() string {
+	if reason := s.unresolved.Load(); reason != nil {
+		return *reason
+	}
 	if s.Broker() != nil {
 		return s.upgradeWaitsFor()
 	}

@@ -94,6 +94,8 @@ type Server struct {
 	// this start has restored the data folder.
 	restoring atomic.Pointer[string]
 	restored  bool
+	// unresolved says for which name a pod is waiting, and is nil otherwise.
+	unresolved atomic.Pointer[string]
 	// inspecting is set if the data folder was restored with restore.mode inspect.
 	inspecting bool
 
@@ -272,6 +274,9 @@ func (s *Server) start(ctx context.Context) error {
 		if err := s.members.Found(ctx, s.peerAddresses()); err != nil {
 			return fmt.Errorf("creating the cluster of the seeds: %w", err)
 		}
+	}
+	if err := s.awaitPodName(ctx); err != nil {
+		return err
 	}
 	s.watchForRollback()
 	s.prepareMirrors()

@@ -2,6 +2,7 @@ package admincmd
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -21,9 +22,10 @@ const (
 )
 
 func (a *app) clusterWaitReady() *cobra.Command {
-	return &cobra.Command{
+	var authorities string
+	cmd := &cobra.Command{
 		Use: "wait-ready HOST:PORT...", Short: "Wait until the given nodes are all up and in sync", Args: command.Args(1, -1),
-		Long: "Wait, without a time limit, until /readyz?for=consumers succeeds at all the given plaintext HTTP addresses.\n\n" +
+		Long: "Wait, without a time limit, until /readyz?for=consumers succeeds at all the given HTTP addresses.\n\n" +
 			"It needs no login. Unlike safe-to-stop, it does not see damaged replicas or full disks.",
 		Example: "  polylog cluster wait-ready 10.0.0.1:15672 10.0.0.2:15672",
 		RunE: func(cmd *cobra.Command, addresses []string) error {
@@ -32,18 +34,29 @@ func (a *app) clusterWaitReady() *cobra.Command {
 					return command.Usage(fmt.Errorf("%q is not HOST:PORT", address), cmd.CommandPath())
 				}
 			}
-			return a.waitReady(cmd.Context(), addresses)
+			secure, err := (&command.TLSFlags{CA: authorities}).Config()
+			if err != nil {
+				return err
+			}
+			return a.waitReady(cmd.Context(), addresses, secure)
 		},
 	}
+	// Unlike in other commands, no variable or profile turns TLS on, because the addresses do not come from there.
+	cmd.Flags().StringVar(&authorities, "tls-ca", "", "use TLS, and trust the certificates in this PEM file")
+	return cmd
 }
 
-// waitReady returns after a round in which every node was ready.
-func (a *app) waitReady(ctx context.Context, addresses []string) error {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: probeTimeout}
+// waitReady returns after a round in which every node was ready. secure is nil for plaintext.
+func (a *app) waitReady(ctx context.Context, addresses []string, secure *tls.Config) error {
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: secure}, Timeout: probeTimeout}
+	scheme := "http"
+	if secure != nil {
+		scheme = "https"
+	}
 	for tick, shown := time.Tick(command.WatchInterval), ""; ; {
 		var err error
 		for i := 0; i < len(addresses) && err == nil; i++ {
-			err = probeReadiness(ctx, client, addresses[i])
+			err = probeReadiness(ctx, client, scheme, addresses[i])
 		}
 		if err == nil {
 			_, err = fmt.Fprintln(a.Out, "the nodes are ready")
@@ -61,8 +74,8 @@ func (a *app) waitReady(ctx context.Context, addresses []string) error {
 	}
 }
 
-func probeReadiness(ctx context.Context, client *http.Client, address string) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz?for=consumers", http.NoBody)
+func probeReadiness(ctx context.Context, client *http.Client, scheme, address string) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+address+"/readyz?for=consumers", http.NoBody)
 	if err != nil {
 		return err
 	}

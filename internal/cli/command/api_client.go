@@ -265,7 +265,7 @@ func (c *APIClient) sendAs(ctx context.Context, login, method, path string, body
 		}
 		content = bytes.NewReader(encoded)
 	}
-	secure, err := c.TLS.config()
+	secure, err := c.TLS.Config()
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func (a *Invocation) ConnectKafka(ctx context.Context) (*kafkaclient.Client, err
 	if a.Timeout <= 0 {
 		return nil, HintedError{fmt.Errorf("--timeout is %s", a.Timeout), "it must be positive", ExitUsage}
 	}
-	secure, err := a.TLS.config()
+	secure, err := a.TLS.Config()
 	if err != nil {
 		return nil, err
 	}

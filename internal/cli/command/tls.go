@@ -39,8 +39,8 @@ func (a *Invocation) tlsFlags(cmd *cobra.Command, s *TLSFlags) {
 	CompleteFlag(cmd, "profile", a.CompleteProfiles)
 }
 
-// config loads the certificate files. It returns nil if TLS is off.
-func (s *TLSFlags) config() (*tls.Config, error) {
+// Config loads the certificate files. It returns nil if TLS is off.
+func (s *TLSFlags) Config() (*tls.Config, error) {
 	if !s.on && s.CA == "" && s.cert == "" && s.key == "" {
 		return nil, nil
 	}

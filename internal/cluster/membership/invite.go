@@ -152,6 +152,13 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 	if r.Rebuild {
 		return m.admitSuccessor(ctx, s, r)
 	}
+	if old := formerSelf(s, r); old != nil {
+		// Without a majority, the applicant would give up during the ReadIndex below, and never learn why.
+		status := m.status(s)
+		if why := status.needsDataOf(old.ID); why != "" {
+			return nil, dataMayBeNeeded(old.ID, why)
+		}
+	}
 	// A node that lags, or replays its log, would refuse a new invitation.
 	// Without a majority nobody can be admitted, and a refusal from the old state is still useful.
 	if m.env.await(ctx, m.host.Group(record.MetadataShard).ReadIndex) == nil {
@@ -160,6 +167,9 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 	if old := formerSelf(s, r); old != nil {
 		if m.reports.get(old.ID) != nil {
 			return nil, &transport.Refusal{Reason: fmt.Sprintf("node %d still answers at the address %s", old.ID, old.Peers), Later: true}
+		}
+		if refusal := m.confirmDispensable(ctx, old.ID); refusal != nil {
+			return nil, refusal
 		}
 		r.Replaces = old.ID
 	}
@@ -180,10 +190,8 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 }
 
 // formerSelf returns the member that a node of a fleet was before it lost its data folder, or nil.
-// The planner would replace that member's replicas anyway. With three nodes it would not, and the
-// operator decides.
 func formerSelf(s *member.Snapshot, r *transport.Request) *member.Node {
-	if !r.Vouched || r.Replaces != 0 || s.Size() <= member.Replicas || s.ByKey(r.Key) != nil {
+	if !r.Vouched || r.Replaces != 0 || s.ByKey(r.Key) != nil {
 		return nil
 	}
 	for _, n := range slices.Backward(s.Nodes()) {

@@ -114,7 +114,9 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 	seeds := slices.Compact(slices.Sorted(slices.Values(j.Seeds)))
 	logged := map[string]time.Time{}
 	for ctx.Err() == nil {
-		first, missing := []byte(nil), []string(nil)
+		var first []byte
+		var missing []string
+		var postponed error // the refusal of a seed that will admit this node later
 		for i, address := range seeds {
 			one, cancel := f.env.WithTimeout(ctx, seedTime)
 			a, err := f.apply(one, j, address)
@@ -127,21 +129,28 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 					first = a.Key
 				}
 			default:
-				if r, ok := errors.AsType[*transport.Refusal](err); ok && !r.Later {
+				message := "waiting for a seed: a new cluster begins only when all seeds answer"
+				switch r, refused := errors.AsType[*transport.Refusal](err); {
+				case !refused:
+					missing = append(missing, address)
+				case r.Later:
+					message, postponed = "a seed does not admit this node yet", fmt.Errorf("%s does not admit this empty node yet: %w", address, err)
+				default:
 					return false, fmt.Errorf("joining by %s: %w", address, err)
 				}
-				missing = append(missing, address)
 				if ctx.Err() == nil && f.env.since(logged[address]) >= remindEvery {
 					level := slog.LevelWarn
 					if logged[address].IsZero() {
 						level = slog.LevelInfo
 					}
 					logged[address] = f.env.Now()
-					j.Logger.Log(ctx, level, "waiting for a seed: a new cluster begins only when all seeds answer", "seed", address, "reason", err)
+					j.Logger.Log(ctx, level, message, "seed", address, "reason", err)
 				}
 			}
 		}
 		switch {
+		case postponed != nil:
+			j.Waiting(postponed.Error())
 		case missing != nil:
 			j.Waiting("waiting for seeds that do not answer: " + strings.Join(missing, ", "))
 		case bytes.Equal(first, own) && j.Gateway:

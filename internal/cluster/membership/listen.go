@@ -104,7 +104,7 @@ func ownSeed(ctx context.Context, seeds []string, bound netip.AddrPort) string {
 		cancel()
 		for _, ip := range ips {
 			ip = ip.Unmap()
-			if ip == bound.Addr().Unmap() || bound.Addr().IsUnspecified() && isLocal(ip) {
+			if ip == bound.Addr().Unmap() || bound.Addr().IsUnspecified() && IsLocal(ip) {
 				return seed
 			}
 		}
@@ -112,8 +112,8 @@ func ownSeed(ctx context.Context, seeds []string, bound netip.AddrPort) string {
 	return ""
 }
 
-// isLocal reports whether an IP address is one of this machine's.
-func isLocal(ip netip.Addr) bool {
+// IsLocal reports whether an IP address is one of this machine's.
+func IsLocal(ip netip.Addr) bool {
 	own, _ := net.InterfaceAddrs() // on error, only loopback matches
 	return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
 		n, ok := a.(*net.IPNet)

@@ -173,22 +173,35 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	if refusal != nil {
 		return nil, refusal
 	}
+	if refusal := m.confirmDispensable(ctx, old.ID); refusal != nil {
+		return nil, refusal
+	}
+	if r.Successor == nil {
+		return &transport.Admission{}, nil
+	}
+	return m.admit(ctx, s, cmd)
+}
+
+// confirmDispensable returns nil if the cluster can do without a node's data. Every replacement that no operator
+// has asked for must pass it, because the replaced folder can never rejoin.
+func (m *Manager) confirmDispensable(ctx context.Context, id record.NodeID) *transport.Refusal {
 	// Status reports can be seconds old. A successful ReadIndex proves that each shard has a
 	// majority right now, and that its leader has every committed entry.
 	confirm, cancel := m.env.WithTimeout(ctx, answerTime)
 	defer cancel()
-	err := m.catchUp(confirm, m.groupsOf(old.ID))
+	err := m.catchUp(confirm, m.groupsOf(id))
 	status := m.status(m.members())
-	if why := status.needsDataOf(old.ID); why != "" {
-		err = errors.New(why)
+	if why := status.needsDataOf(id); why != "" {
+		return dataMayBeNeeded(id, why)
 	}
-	switch {
-	case err != nil:
-		return nil, &transport.Refusal{Reason: fmt.Sprintf("the cluster may need the data of node %d: %v", old.ID, err), Later: true}
-	case r.Successor == nil:
-		return &transport.Admission{}, nil
+	if err != nil {
+		return dataMayBeNeeded(id, err.Error())
 	}
-	return m.admit(ctx, s, cmd)
+	return nil
+}
+
+func dataMayBeNeeded(id record.NodeID, why string) *transport.Refusal {
+	return &transport.Refusal{Reason: fmt.Sprintf("the cluster may need the data of node %d: %s", id, why), Later: true}
 }
 
 // needsDataOf returns why the cluster cannot do without a node's data. It returns "" if, in

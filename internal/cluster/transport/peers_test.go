@@ -195,6 +195,24 @@ func TestNodesTalk(t *testing.T) {
 	}
 }
 
+// The name stands for a stale entry of DNS. It is no valid name, so no server is asked.
+func TestANodeIsDialledWhereItHasConnectedFrom(t *testing.T) {
+	w := newTestCluster(t, "one")
+	a, moved := w.start(1, 1), w.start(2, 1)
+	_, port, _ := net.SplitHostPort(moved.address)
+	moved.self.Address = net.JoinHostPort("stale..invalid", port)
+	if err := moved.Become(moved.self); err != nil {
+		t.Fatal(err)
+	}
+	moved.Know(map[record.NodeID]string{1: a.address})
+	for <-a.linked == 0 {
+		t.Log("node 2 cannot be dialled yet")
+	}
+	if h := a.until(moved, vote(7)); h.from != 1 || a.Peers.address(2) != moved.self.Address {
+		t.Errorf("node %d was heard, and knows node 2 as %s", h.from, a.Peers.address(2))
+	}
+}
+
 func TestWhoIsRefused(t *testing.T) {
 	w := newTestCluster(t, "town")
 	a := w.start(1, 1)

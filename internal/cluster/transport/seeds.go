@@ -3,19 +3,26 @@ package transport
 import (
 	"context"
 	"crypto/tls"
+	"net"
+	"net/netip"
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// connect opens a connection to a node. If the node is not at its last known address, the
-// seeds' addresses are tried, because when all nodes change address at once, none can tell the
-// others its new one. The certificate says which node has answered. If all attempts fail, the
-// error is that of the last known address.
+// connect opens a connection to a node. If the node is not at its last known address, its hint
+// is tried. The seeds' addresses follow, because when all nodes change address at once,
+// none can tell the others its new one. The certificate says which node has answered. If all
+// attempts fail, the error is that of the last known address.
 func (l *link) connect(ctx context.Context, address string, config *tls.Config) (*gathered, error) {
 	conn, err := dialBriefly(ctx, address, config)
 	if err == nil {
 		return conn, nil
+	}
+	if hint := l.p.hint(l.to); hint != "" {
+		if conn, err := dialBriefly(ctx, hint, config); err == nil {
+			return conn, nil
+		}
 	}
 	for _, seed := range l.p.o.Seeds {
 		if seed == address || l.p.inUse(seed) {
@@ -28,6 +35,24 @@ func (l *link) connect(ctx context.Context, address string, config *tls.Config) 
 		}
 	}
 	return nil, err
+}
+
+// hint returns the IP address from which a node is connected, with its advertised port. DNS may give
+// the old address of a node that has moved for a long time. The result is "" unless the node is connected and
+// advertises a name.
+func (p *Peers) hint(id record.NodeID) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	process := p.incoming[id]
+	if process == nil || process.conns[work] == nil {
+		return ""
+	}
+	conn := process.conns[work]
+	name, port, err := net.SplitHostPort(conn.hello.address)
+	if _, noIP := netip.ParseAddr(name); err != nil || noIP == nil {
+		return ""
+	}
+	return net.JoinHostPort(host(conn), port)
 }
 
 // dialBriefly is dial within dialTime.
