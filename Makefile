@@ -256,6 +256,12 @@ fuzz: ## every fuzz target, FUZZTIME seconds all together; ONLY=regexp chooses a
 bench-test: ## the tests of the benchmarks' own code
 	cd bench && $(GO) test -vet=off $(PACKAGES)
 
+NODE := $(CURDIR)/bin/kubernetes
+kubernetes: released ## the release's image and chart on a real, contained node, through upgrades and faults: needs root, cgroup v1, micromamba, jq
+	packaging/release 0.0.0-test linux/amd64
+	test/kubernetes/prepare $(NODE) $(RELEASED) dist/polylog_0.0.0-test_linux_amd64.image.tar
+	$(E2E) -timeout 45m -v ./kubernetes -work $(NODE) -chart $(CURDIR)/dist/polylog-0.0.0-test.tgz
+
 packages: ## build this machine's packages, and install them into empty systems; needs root, debootstrap, rpm
 	packaging/release linux/$$($(GO) env GOARCH)
 	packaging/check

@@ -45,6 +45,11 @@ func (a *Authority) Issue(name, file string) (tls.Certificate, error) {
 	})
 }
 
+// IssueFor is Issue for a server with the given DNS names.
+func (a *Authority) IssueFor(file string, names ...string) (tls.Certificate, error) {
+	return a.sign(file, &x509.Certificate{DNSNames: names, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
+}
+
 func (a *Authority) sign(file string, template *x509.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -24,6 +24,10 @@ strictValues: false
 # up; set it after the installation. "never": for an upgrade that repairs those pods.
 upgradeWait: auto
 
+# Lets a Job check the settings with the new image before `helm upgrade` changes anything. With
+# `helm template` or Argo CD, that also needs upgradeWait: always.
+upgradeCheck: true
+
 # Size and class of each pod's volume, which holds everything the server keeps.
 storage:
   size: 20Gi
@@ -51,6 +55,8 @@ cluster:
 tls:
   # A Secret with the keys tls.crt and tls.key. It adds a TLS listener for each protocol.
   existingSecret: ""
+  # Closes the plaintext ports. The certificate must then cover *.NAME-nodes.NAMESPACE.svc, for the hooks.
+  only: false
 
 mqtt:
   # Opens port 1883, and 8883 with tls.existingSecret.
@@ -68,6 +74,10 @@ stomp:
 # for the pod's name, and is required with several replicas.
 kafkaAdvertise: ""
 
+# Opens port 9094, whose Kafka clients are sent to the pods' names within the cluster, also with
+# external.enabled or kafkaAdvertise. It has TLS if tls.existingSecret is set.
+kafkaInternal: false
+
 # Gives each pod a load balancer, for clients outside Kubernetes. With tls.existingSecret, only the
 # TLS ports are exposed.
 external:
@@ -76,7 +86,7 @@ external:
   domain: ""
   # Annotations of each Service. $(POD) stands for the pod's name.
   annotations: {}
-  # Must be true to expose pods while insecure is true.
+  # Must be true to expose pods while insecure is true; with strictValues also for a service.type of LoadBalancer.
   allowInsecure: false
 
 serviceMonitor:
@@ -107,6 +117,8 @@ serviceAccount:
   annotations: {}
 
 podAnnotations: {}
+# Such as azure.workload.identity/use: "true".
+podLabels: {}
 
 zones:
   # Spreads the pods over the zones (topology.kubernetes.io/zone), and makes each pod's zone its rack.

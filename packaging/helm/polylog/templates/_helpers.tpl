@@ -28,12 +28,17 @@ sql: 8088
 {{- end }}
 {{- end }}
 
+{{/* Without the plaintext listeners, the registry and SQL keep their ports. */}}
 {{- define "polylog.standardTLSPorts" -}}
 kafka-tls: 9093
 amqp-tls: 5671
 aws-tls: 4567
 redis-tls: 6380
 http-tls: 15671
+{{- if include "polylog.tlsOnly" . }}
+registry-tls: 8081
+sql-tls: 8088
+{{- end }}
 {{- end }}
 
 {{- define "polylog.tlsPorts" -}}
@@ -60,8 +65,23 @@ http-tls: 15671
 {{- end }}
 
 {{- define "polylog.ports" -}}
-{{ include "polylog.plainPorts" . }}
+{{ if not (include "polylog.tlsOnly" .) }}{{ include "polylog.plainPorts" . }}{{ end }}
 {{ if .Values.tls.existingSecret }}{{ include "polylog.tlsPorts" . }}{{ end }}
+{{ if include "polylog.kafkaInternal" . }}kafka-internal: 9094{{ end }}
+{{- end }}
+
+{{/* These two are "true" or empty. */}}
+{{- define "polylog.tlsOnly" -}}
+{{ if eq (toString .Values.tls.only) "true" }}true{{ end }}
+{{- end }}
+
+{{- define "polylog.kafkaInternal" -}}
+{{ if eq (toString .Values.kafkaInternal) "true" }}true{{ end }}
+{{- end }}
+
+{{/* The port of the probes, as fields of httpGet. */}}
+{{- define "polylog.probed" -}}
+{{ if include "polylog.tlsOnly" . }}port: http-tls, scheme: HTTPS{{ else }}port: http{{ end }}
 {{- end }}
 
 {{/* A Service's list of ports, from one of the templates above. */}}
@@ -110,96 +130,25 @@ annotations: {{ $a.annotations | default dict | toJson }}
 {{ max (dig "spec" "replicas" 0 $running) (.Values.scaleDownFrom | default 0) }}
 {{- end }}
 
-{{/* Refuses values that would not work, or that would expose a server without logins by accident. */}}
-{{- define "polylog.validate" -}}
-{{- $v := .Values }}
-{{- if and (ne (int $v.replicas) 1) (lt (int $v.replicas) 3) }}
-{{- fail "replicas must be 1, or 3 and more" }}
-{{- end }}
-{{- if gt (int (include "polylog.replicasBefore" .)) (int $v.replicas) }}
-{{- if lt (int $v.replicas) 3 }}
-{{- fail "a cluster cannot shrink below 3 replicas" }}
-{{- end }}
-{{- if and (not (include "polylog.insecure" .)) (not $v.firstUser.existingSecret) }}
-{{- fail "with insecure=false, a scale-down must log in as an administrator: set firstUser.existingSecret" }}
-{{- end }}
-{{- end }}
-{{- range $name := list "data.dir" "kafka.listen" "amqp.listen" "aws.listen" "redis.listen" "http.listen" "registry.listen" "sql.listen" }}
-{{- if hasKey ($v.settings | default dict) $name }}
-{{- fail (printf "remove %s from settings: the chart sets it to match its volumes, Services and probes" $name) }}
-{{- end }}
-{{- end }}
-{{- range $name, $value := dict "mqtt.listen" "mqtt.enabled" "mqtt.websocket-listen" "mqtt.websocket" "stomp.listen" "stomp.enabled" "stomp.websocket-listen" "stomp.websocket" }}
-{{- if hasKey ($v.settings | default dict) $name }}
-{{- fail (printf "remove %s from settings, and set %s=true, which also adds the port to the Services" $name $value) }}
-{{- end }}
-{{- end }}
-{{- $zones := include "polylog.zones" . | fromYaml }}
-{{- $account := include "polylog.serviceAccount" . | fromYaml }}
-{{- if not (has $zones.spread (list "required" "preferred")) }}
-{{- fail "zones.spread must be required or preferred" }}
-{{- end }}
-{{- if and $zones.enabled (hasKey ($v.settings | default dict) "cluster.rack") }}
-{{- fail "remove cluster.rack from settings: with zones.enabled, each pod's zone is its rack" }}
-{{- end }}
-{{- if and $zones.readNodes (not $account.name) }}
-{{- fail "the pods need a service account to read their zone: set serviceAccount.create=true or serviceAccount.name; from Kubernetes 1.35 on, zones.readNodes=false also works" }}
-{{- end }}
-{{- if and $account.annotations (not $account.create) }}
-{{- fail "serviceAccount.annotations needs serviceAccount.create=true" }}
-{{- end }}
-{{- if not (has $v.antiAffinity (list "required" "preferred")) }}
-{{- fail "antiAffinity must be required or preferred" }}
-{{- end }}
-{{- if and (gt (int $v.replicas) 1) $v.kafkaAdvertise (not (contains "$(POD)" $v.kafkaAdvertise)) }}
-{{- fail "each pod needs its own address: use $(POD) in kafkaAdvertise" }}
-{{- end }}
-{{- if and $v.external.enabled (not $v.external.domain) }}
-{{- fail "external.enabled needs external.domain, under which Kafka clients reach each pod" }}
-{{- end }}
-{{- if and $v.external.enabled (include "polylog.insecure" .) (ne (toString $v.external.allowInsecure) "true") }}
-{{- fail "external.enabled would expose a server that asks for no login: set insecure=false and firstUser.existingSecret, or external.allowInsecure=true" }}
-{{- end }}
-{{- if and (eq (toString $v.serviceMonitor.enabled) "true") (not (include "polylog.insecure" .)) (not $v.serviceMonitor.existingSecret) }}
-{{- fail "with insecure=false, Prometheus must log in: set serviceMonitor.existingSecret" }}
-{{- end }}
-{{- end }}
-
 {{/* "true" if clients need no login, and otherwise empty. Either insecure or settings.insecure can require logins. */}}
 {{- define "polylog.insecure" -}}
 {{ if and (eq (toString .Values.insecure) "true") (eq (toString (dig "insecure" true (.Values.settings | default dict))) "true") }}true{{ end }}
 {{- end }}
 
-{{/* The login of an endpoint of the ServiceMonitor. */}}
-{{- define "polylog.scrapeLogin" }}
+{{/* The port and the login of an endpoint of the ServiceMonitor. */}}
+{{- define "polylog.scraped" }}
+      {{- if include "polylog.tlsOnly" . }}
+      port: http-tls
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "polylog.name" . }}-0.{{ include "polylog.domain" . }}
+        ca: {secret: {name: {{ quote .Values.tls.existingSecret }}, key: tls.crt}}
+      {{- else }}
+      port: http
+      {{- end }}
       {{- with .Values.serviceMonitor.existingSecret }}
       basicAuth:
         username: {name: {{ quote . }}, key: username}
         password: {name: {{ quote . }}, key: password}
       {{- end }}
-{{- end }}
-
-{{/* The spec of a hook's Job. It ends inside the container, whose name and arguments the caller adds. */}}
-{{- define "polylog.hookSpec" -}}
-spec:
-  backoffLimit: 2
-  template: # without the selector's labels, so that no Service sends clients here
-    spec:
-      restartPolicy: Never
-      enableServiceLinks: false
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
-      {{- end }}
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      containers:
-        - image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
 {{- end }}

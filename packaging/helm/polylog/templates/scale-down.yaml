@@ -2,29 +2,32 @@
 {{- $domain := include "polylog.domain" . }}
 {{- $before := int (include "polylog.replicasBefore" .) }}
 {{- if gt $before (int .Values.replicas) }}
+{{- $secure := include "polylog.runningTLSOnly" . }}
 # Empties the pods that the upgrade will delete. If it fails, the upgrade changes nothing.
 apiVersion: batch/v1
 kind: Job
-metadata:
-  name: {{ $name }}-scale-down
-  labels: {{- include "polylog.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-{{ include "polylog.hookSpec" . }}
+{{ include "polylog.hookMetadata" (list . "scale-down" 0) }}
+spec:
+  backoffLimit: 2
+  template:
+    spec:
+      {{- include "polylog.hookPod" . | nindent 6 }}
           name: retire
-          args:
-            - cluster
-            - retire
-            - --http=http://{{ $name }}-0.{{ $domain }}:15672
-            - --ignore-missing
-            {{- range $i := untilStep (int .Values.replicas) $before 1 }}
-            - {{ $name }}-{{ $i }}.{{ $domain }}:7633
-            {{- end }}
           {{- with .Values.firstUser.existingSecret }}
           env:
             - {name: USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
             - {name: PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}
             - {name: POLYLOG_USER, value: "$(USERNAME):$(PASSWORD)"}
           {{- end }}
+          args:
+            - cluster
+            - retire
+            - --http={{ if $secure }}https{{ else }}http{{ end }}://{{ $name }}-0.{{ $domain }}:{{ if $secure }}15671{{ else }}15672{{ end }}
+            - --ignore-missing
+            {{- range $i := untilStep (int .Values.replicas) $before 1 }}
+            - {{ $name }}-{{ $i }}.{{ $domain }}:7633
+            {{- end }}
+      {{- if $secure }}
+      {{- include "polylog.hookTLS" . | indent 6 }}
+      {{- end }}
 {{- end }}

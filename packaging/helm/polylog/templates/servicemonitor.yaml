@@ -13,13 +13,11 @@ spec:
     matchLabels: {{- include "polylog.selector" . | nindent 6 }}
       app.kubernetes.io/component: nodes
   endpoints:
-    - port: http
-      path: /metrics
-      {{- include "polylog.scrapeLogin" . }}
+    - path: /metrics
+      {{- include "polylog.scraped" . }}
     {{- if ne (toString .Values.serviceMonitor.perObject) "false" }}
-    - port: http
-      path: /metrics/per-object
-      {{- include "polylog.scrapeLogin" . }}
+    - path: /metrics/per-object
+      {{- include "polylog.scraped" . }}
       # Under one job, both pages would write the same series up.
       relabelings:
         - {action: replace, sourceLabels: [job], targetLabel: job, replacement: "${1}-objects"}

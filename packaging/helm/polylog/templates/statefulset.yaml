@@ -1,9 +1,9 @@
 {{- include "polylog.validate" . -}}
 {{- $name := include "polylog.name" . -}}
-{{- $domain := include "polylog.domain" . -}}
 {{- $clustered := gt (int .Values.replicas) 1 -}}
 {{- $tls := .Values.tls.existingSecret -}}
-{{- $outside := ternary .Values.external.domain $domain .Values.external.enabled -}}
+{{- /* Kubernetes can pause a pod that it stops from 1.30 on. */ -}}
+{{- $pauses := and $clustered (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) -}}
 {{- $zones := include "polylog.zones" . | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -21,8 +21,11 @@ spec:
   template:
     metadata:
       labels: {{- include "polylog.labels" . | nindent 8 }}
+        {{- range $key, $value := .Values.podLabels }}
+        {{ quote $key }}: {{ include "polylog.annotation" $value }}
+        {{- end }}
       annotations:
-        checksum/settings: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
+        {{- include "polylog.settingsAnnotation" . | nindent 8 }}
         {{- range $key, $value := .Values.podAnnotations }}
         {{ quote $key }}: {{ include "polylog.annotation" $value }}
         {{- end }}
@@ -36,7 +39,7 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
       {{- end }}
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: {{ ternary 40 30 $pauses }}
       enableServiceLinks: false # their variables would start with POLYLOG_, like settings
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -45,48 +48,9 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - serve
-            - --config=/etc/polylog/polylog.yaml
-            # Flags, because the image's environment overrides the file.
-            - --insecure={{ include "polylog.insecure" . | default "false" }}
-            - --kafka-advertise={{ .Values.kafkaAdvertise | default (printf "$(POD).%s:9092" (ternary $outside $domain (empty $tls))) }}
-            {{- if $tls }}
-            - --kafka-tls-advertise=$(POD).{{ $outside }}:9093
-            {{- range $listener, $port := include "polylog.standardTLSPorts" . | fromYaml }}
-            - --{{ $listener }}-listen=0.0.0.0:{{ $port }}
-            - --{{ $listener }}-cert=/secrets/tls/tls.crt
-            - --{{ $listener }}-key=/secrets/tls/tls.key
-            {{- end }}
-            {{- end }}
-            {{- $secured := list }}
-            {{- range include "polylog.optionalListeners" . | fromYamlArray }}
-            - --{{ .flag }}-listen=0.0.0.0:{{ .port }}
-            {{- if $tls }}
-            - --{{ .flag }}-tls-listen=0.0.0.0:{{ .tlsPort }}
-            {{- $secured = append $secured .protocol }}
-            {{- end }}
-            {{- end }}
-            {{- range uniq $secured }}
-            - --{{ . }}-tls-cert=/secrets/tls/tls.crt
-            - --{{ . }}-tls-key=/secrets/tls/tls.key
-            {{- end }}
-            {{- if $clustered }}
-            - --cluster-listen=0.0.0.0:7633
-            - --cluster-advertise=$(POD).{{ $domain }}:7633
-            # Only the first three pods, so that scaling restarts none.
-            - --cluster-seeds={{ range $i := until 3 }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $domain }}:7633{{ end }}
-            - --cluster-secret-file=/secrets/cluster/secret
-            {{- end }}
-            {{- if $zones.enabled }}
-            # The zone is empty before Kubernetes 1.35. The server then reads it from the node, or exits.
-            - --cluster-rack=$(ZONE)
-            - --cluster-kubernetes-node=$(NODE)
-            {{- end }}
+            {{- include "polylog.flags" . | nindent 12 }}
           env:
-            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            {{- if $zones.enabled }}
-            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
-            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-            {{- end }}
+            {{- include "polylog.podVariables" . | nindent 12 }}
             {{- with .Values.firstUser.existingSecret }}
             - {name: FIRST_USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
             - {name: FIRST_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}
@@ -102,12 +66,17 @@ spec:
             {{- if $clustered }}
             - {name: cluster, containerPort: 7633}
             {{- end }}
+          {{- if $pauses }}
+          lifecycle:
+            # The pod keeps serving until no Service sends new clients to it.
+            preStop: {sleep: {seconds: 10}}
+          {{- end }}
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, {{ include "polylog.probed" . }}}
             failureThreshold: 6
           readinessProbe:
             # A pod stays in the service during an alarm, because its consumers end the alarm.
-            httpGet: {path: "/readyz?for=consumers", port: http}
+            httpGet: {path: "/readyz?for=consumers", {{ include "polylog.probed" . }}}
             periodSeconds: 2
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {{- toYaml .Values.resources | nindent 12 }}
@@ -124,7 +93,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        - {name: settings, configMap: {name: {{ $name }}}}
+        - {{ include "polylog.settingsVolume" . | indent 10 | trim }}
         {{- if $tls }}
         - {name: tls, secret: {secretName: {{ quote $tls }}}}
         {{- end }}

@@ -5,23 +5,26 @@
 {{- $before := dig "spec" "replicas" (int .Values.scaleDownFrom | default .Values.replicas) $running }}
 {{- $staying := int (min $before .Values.replicas) }}
 {{- if and (gt $staying 1) (or (eq $mode "always") (and (eq $mode "auto") $degraded)) }}
+{{- $secure := include "polylog.runningTLSOnly" . }}
 # With podManagementPolicy Parallel, Kubernetes restarts the last pod even if another one is down.
 # The last pod itself need not be ready, so an upgrade can correct the one that has broken it.
+# The hook follows a scale-down, which can take hours.
 apiVersion: batch/v1
 kind: Job
-metadata:
-  name: {{ $name }}-upgrade-wait
-  labels: {{- include "polylog.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-weight: "1" # after a scale-down, which can take hours
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-{{ include "polylog.hookSpec" . }}
+{{ include "polylog.hookMetadata" (list . "upgrade-wait" 1) }}
+spec:
+  backoffLimit: 2
+  template:
+    spec:
+      {{- include "polylog.hookPod" . | nindent 6 }}
           name: wait
           args:
             - cluster
             - wait-ready
             {{- range $i := until (int (sub $staying 1)) }}
-            - {{ $name }}-{{ $i }}.{{ include "polylog.domain" $ }}:15672
+            - {{ $name }}-{{ $i }}.{{ include "polylog.domain" $ }}:{{ if $secure }}15671{{ else }}15672{{ end }}
             {{- end }}
+      {{- if $secure }}
+      {{- include "polylog.hookTLS" . | indent 6 }}
+      {{- end }}
 {{- end }}
