@@ -56,13 +56,17 @@ func New[C Conn](room *Room, log *slog.Logger, open func(net.Conn) C) *Gate[C] {
 
 // Serve accepts connections from l. It returns nil after Shutdown or when l is closed.
 // If the process or system runs out of sockets, it backs off and retries.
-func (g *Gate[C]) Serve(l net.Listener) error {
+func (g *Gate[C]) Serve(l net.Listener) error { return g.ServeWith(l, g.open) }
+
+// ServeWith is like Serve, but wraps the sockets of l with the given function instead of the
+// gate's own. It is for a protocol that must know through which listener a client came.
+func (g *Gate[C]) ServeWith(l net.Listener, open func(net.Conn) C) error {
 	source, _ := l.(portListener)
 	for {
 		nc, err := l.Accept()
 		switch {
 		case err == nil && g.room.acquire(g.log):
-			g.admit(nc, source.port, g.room.release)
+			g.admit(nc, open, source.port, g.room.release)
 		case err == nil:
 			_ = nc.Close()
 		case g.stopping() || errors.Is(err, net.ErrClosed):
@@ -79,11 +83,11 @@ func (g *Gate[C]) Serve(l net.Listener) error {
 
 // Admit serves an in-process connection on a new goroutine, or closes it after
 // Shutdown. It does not count against the connection limit, and no Shedder ends it.
-func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, nil, func() {}) }
+func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, g.open, nil, func() {}) }
 
-// admit serves a connection on a new goroutine, and calls the given function when the
+// admit serves a connection on a new goroutine, and calls leave when the
 // connection has ended. port may be nil.
-func (g *Gate[C]) admit(nc net.Conn, port *Port, leave func()) {
+func (g *Gate[C]) admit(nc net.Conn, open func(net.Conn) C, port *Port, leave func()) {
 	g.mu.Lock()
 	ok := !g.closing
 	if ok {
@@ -96,10 +100,10 @@ func (g *Gate[C]) admit(nc net.Conn, port *Port, leave func()) {
 		leave()
 		return
 	}
-	go g.serve(nc, port, leave)
+	go g.serve(nc, open, port, leave)
 }
 
-func (g *Gate[C]) serve(nc net.Conn, port *Port, leave func()) {
+func (g *Gate[C]) serve(nc net.Conn, open func(net.Conn) C, port *Port, leave func()) {
 	defer g.running.Done()
 	defer leave()
 	defer g.unregister(nc)
@@ -118,7 +122,7 @@ func (g *Gate[C]) serve(nc net.Conn, port *Port, leave func()) {
 		_ = nc.Close()
 		return
 	}
-	if c, ok := g.register(nc, ready); ok {
+	if c := open(ready); g.register(nc, c) {
 		c.Serve()
 		return
 	}
@@ -155,16 +159,15 @@ func handshake(nc net.Conn) error {
 	return t.HandshakeContext(ctx)
 }
 
-// register creates and registers the Conn for a socket, unless Shutdown has begun.
-func (g *Gate[C]) register(nc, ready net.Conn) (c C, ok bool) {
-	c = g.open(ready)
+// register records the Conn of a socket. It returns false if Shutdown has begun.
+func (g *Gate[C]) register(nc net.Conn, c C) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closing {
-		return c, false
+		return false
 	}
 	*g.conns[nc] = admitted[C]{c, true}
-	return c, true
+	return true
 }
 
 func (g *Gate[C]) unregister(nc net.Conn) {
