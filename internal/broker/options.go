@@ -100,8 +100,8 @@ type Node struct {
 	ID record.NodeID
 	// Rack is its failure domain, "" if none.
 	Rack string
-	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port. A missing entry or
-	// "" stands for the address that the client connected to.
+	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port. For this node, a missing
+	// entry or "" stands for the address that the client connected to. Another node lacks that listener.
 	Addresses map[string]string
 	// Gateway is set if the node holds no data.
 	Gateway bool

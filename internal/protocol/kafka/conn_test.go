@@ -311,13 +311,16 @@ func TestAdvertisedAddresses(t *testing.T) {
 	for want, c := range map[string]struct {
 		addresses map[string]string
 		secure    bool
+		internal  bool
 	}{
-		"127.0.0.1:1": {nil, true},
-		"plain:2":     {map[string]string{"kafka": "plain:2", "kafka+tls": "tls:3"}, false},
-		"tls:3":       {map[string]string{"kafka": "plain:2", "kafka+tls": "tls:3"}, true},
+		"127.0.0.1:1": {nil, true, false},
+		"plain:2":     {map[string]string{"kafka": "plain:2", "kafka+tls": "tls:3"}, false, false},
+		"tls:3":       {map[string]string{"kafka": "plain:2", "kafka+tls": "tls:3"}, true, false},
+		"inside:4":    {map[string]string{"kafka": "plain:2", "kafka-internal": "inside:4"}, false, true},
+		"inside:5":    {map[string]string{"kafka+tls": "tls:3", "kafka-internal": "inside:5"}, true, true},
 	} {
 		s := newSession(bareServer(), local, local)
-		s.secure = c.secure
+		s.secure, s.internal = c.secure, c.internal
 		host, port := s.address(&broker.Node{Addresses: c.addresses})
 		if got := fmt.Sprintf("%s:%d", host, port); got != want {
 			t.Errorf("%+v: %s, want %s", c, got, want)

@@ -3,7 +3,6 @@ package kafka
 import (
 	"encoding/base64"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -66,18 +65,6 @@ func leaderOf(p *shard.Partition) wire.Leader {
 		return wire.NoLeader
 	}
 	return wire.Leader{Node: int32(leader), Epoch: int32(epoch)}
-}
-
-// endpoints returns the live nodes and where they can be reached.
-func (s *session) endpoints() []wire.Endpoint { return s.endpointsOf(s.server.opts.Broker.LiveNodes()) }
-
-func (s *session) endpointsOf(nodes []broker.Node) []wire.Endpoint {
-	out := make([]wire.Endpoint, 0, len(nodes))
-	for i := range nodes {
-		host, port := s.address(&nodes[i])
-		out = append(out, wire.Endpoint{Node: int32(nodes[i].ID), Host: host, Port: port, Rack: nodes[i].Rack})
-	}
-	return out
 }
 
 // checkEpoch validates a client's leader epoch (-1 for none) and that this node leads

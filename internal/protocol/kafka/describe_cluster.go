@@ -26,7 +26,7 @@ func describeCluster(c *call, req *kmsg.DescribeClusterRequest) {
 		resp.EndpointType = req.EndpointType
 	default:
 		resp.ClusterID = clusterID(b.ClusterID())
-		resp.ControllerID = nodeID(b.Metadata.Controller())
+		resp.ControllerID = c.controller()
 		for _, e := range c.endpoints() {
 			n := kmsg.NewDescribeClusterResponseBroker()
 			n.NodeID, n.Host, n.Port = e.Node, e.Host, e.Port

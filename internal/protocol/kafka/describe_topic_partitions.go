@@ -113,7 +113,7 @@ func (d *topicPages) describe(t *shard.Topic, parts []*shard.Partition) kmsg.Des
 	answer.AuthorizedOperations = d.authorizedOperations(access.Topic, t.Name)
 	for _, p := range parts {
 		one := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		at := d.server.placementOf(p)
+		at := d.reachablePlacement(p)
 		one.Partition, one.LeaderID, one.LeaderEpoch = p.Number(), at.leader, at.epoch
 		if one.LeaderID < 0 {
 			one.ErrorCode = errLeaderNotAvailable

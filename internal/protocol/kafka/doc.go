@@ -6,7 +6,7 @@
 // The table in api.go lists every operation with its versions, permissions and handler;
 // docs/reference/kafka.md is generated from it. Each operation has a file named after it, which
 // documents its behaviour and gaps. Package wire does the encoding, and conn.go owns the
-// socket.
+// socket. addresses.go decides which nodes a client is told of, and under which addresses.
 //
 // # The path of a request
 //

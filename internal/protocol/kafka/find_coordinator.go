@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -53,6 +55,9 @@ func (c *call) coordinator(kind int8, key string) kmsg.FindCoordinatorResponseCo
 			c.server.makeOffsetsTopic()
 		}
 		node, err := c.server.opts.Broker.CoordinatorNode(key)
+		if err == nil && !c.reaches(&node) {
+			err = fmt.Errorf("the coordinator, node %d, lacks the listener %s; give all nodes the same listeners", node.ID, c.listener())
+		}
 		if err != nil {
 			found.ErrorCode, found.ErrorMessage = errCoordinatorNotAvailable, messageOf(err)
 			break

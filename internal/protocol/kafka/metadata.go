@@ -69,19 +69,14 @@ func (m *metadataCall) translateNames() {
 // cluster fills in the nodes.
 func (m *metadataCall) cluster() {
 	b := m.server.opts.Broker
-	nodes := b.LiveNodes()
-	for i := range nodes {
+	for _, e := range m.endpoints() {
 		n := kmsg.NewMetadataResponseBroker()
-		n.NodeID = int32(nodes[i].ID)
-		n.Host, n.Port = m.address(&nodes[i])
-		if rack := nodes[i].Rack; rack != "" {
-			n.Rack = &rack
-		}
+		n.NodeID, n.Host, n.Port, n.Rack = e.Node, e.Host, e.Port, orNull(e.Rack)
 		m.resp.Brokers = append(m.resp.Brokers, n)
 	}
 	id := clusterID(b.ClusterID())
 	m.resp.ClusterID = &id
-	m.resp.ControllerID = nodeID(b.Metadata.Controller())
+	m.resp.ControllerID = m.controller()
 	if m.req.IncludeClusterAuthorizedOperations {
 		m.resp.AuthorizedOperations = m.authorizedOperations(access.Cluster, "")
 	}
@@ -214,7 +209,7 @@ func (m *metadataCall) describe(t *shard.Topic) kmsg.MetadataResponseTopic {
 func (m *metadataCall) describePartition(p *shard.Partition) kmsg.MetadataResponseTopicPartition {
 	answer := kmsg.NewMetadataResponseTopicPartition()
 	answer.Partition = p.Number()
-	at := m.server.placementOf(p)
+	at := m.reachablePlacement(p)
 	answer.Leader, answer.LeaderEpoch = at.leader, at.epoch
 	answer.Replicas, answer.ISR, answer.OfflineReplicas = at.replicas, at.inSync, at.offline
 	if at.leader < 0 {

@@ -132,6 +132,15 @@ func New(opts Options) *Server {
 // Serve accepts connections from l until it is closed; see listen.Gate.
 func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 
+// ServeInternal is like Serve for the internal listener, whose clients receive the nodes' internal addresses.
+func (s *Server) ServeInternal(l net.Listener) error {
+	return s.gate.ServeWith(l, func(nc net.Conn) *conn {
+		c := s.newConn(nc)
+		c.session.internal = true
+		return c
+	})
+}
+
 // Shutdown stops reading from all connections, lets calls in flight be answered until ctx is
 // done, and closes the connections. The caller must close the listeners first.
 func (s *Server) Shutdown(ctx context.Context) {

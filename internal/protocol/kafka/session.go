@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -35,6 +34,8 @@ type session struct {
 	local netip.AddrPort
 	// secure is set for a TLS connection.
 	secure bool
+	// internal is set for a connection to the internal listener.
+	internal bool
 	// memory is the connection's share of the memory budget. The budget calls s.abort to close
 	// the connection if the client stalls.
 	memory *budget.Client
@@ -171,27 +172,6 @@ func (s *session) close() {
 	s.server.shareSessions.disconnect(s)
 }
 
-// address returns the host and port at which the client should connect to node.
-func (s *session) address(n *broker.Node) (host string, port int32) {
-	if a := n.Addresses[s.listener()]; a != "" {
-		return splitAddress(a)
-	}
-	if ip := s.local.Addr().Unmap(); !ip.IsLoopback() || ip.Is4() {
-		return ip.String(), int32(s.local.Port())
-	}
-	// Advertise localhost rather than ::1, which fails in clients that join host and port with
-	// a colon.
-	return "localhost", int32(s.local.Port())
-}
-
-// listener returns the key of the connection's listener in broker.Node.Addresses.
-func (s *session) listener() string {
-	if s.secure {
-		return protocolName + "+tls"
-	}
-	return protocolName
-}
-
 // securityProtocol returns Kafka's name for the connection's security protocol.
 func (s *session) securityProtocol() string {
 	switch {
@@ -205,6 +185,5 @@ func (s *session) securityProtocol() string {
 	return "PLAINTEXT"
 }
 
-// protocolName is this protocol's key in broker.Node.Addresses. The TLS listener's key has the
-// suffix "+tls".
+// protocolName is this protocol's name in logs and in the audit log.
 const protocolName = "kafka"
