@@ -146,18 +146,23 @@ type Listener struct {
 	Hint           string
 	Address        string // host:port
 	TLS, WebSocket bool
+	// Internal is set for the listener of kafka.internal-listen.
+	Internal bool
 	// Expires is the certificate's expiry, zero without TLS.
 	Expires time.Time
 }
 
-// Addresses returns the first address of each listener, under keys such as mqtt, mqttTLS, mqttWebSocket
-// and mqttWebSocketTLS.
+// Addresses returns the first address of each listener, under keys such as mqtt, mqttTLS, mqttWebSocket,
+// mqttWebSocketTLS and kafkaInternal.
 func Addresses(listeners []Listener) map[string]string {
 	all := map[string]string{}
 	for _, l := range listeners {
 		key := l.Protocol
 		if l.WebSocket {
 			key += "WebSocket"
+		}
+		if l.Internal {
+			key += "Internal"
 		}
 		if l.TLS {
 			key += "TLS"

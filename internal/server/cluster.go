@@ -231,23 +231,15 @@ func clusterSecret(path string) ([]byte, error) {
 // describe returns the information that this node advertises to other nodes and their
 // clients.
 func (s *Server) describe(peers string) member.Info {
-	c := &s.opts.Config
 	i := member.Info{Rack: s.rack}
 	host, _, err := net.SplitHostPort(peers)
 	if err != nil {
 		return i
 	}
-	for _, a := range []struct{ protocol, advertised, bound string }{
-		{protocolKafka, c.Kafka.Advertise, s.Address(protocolKafka, false)},
-		{protocolKafka + "+tls", c.Kafka.TLSAdvertise, s.Address(protocolKafka, true)},
-	} {
-		if a.bound == "" {
-			continue
+	for _, l := range s.kafkaListeners() {
+		if l.bound != "" {
+			i.Addresses = append(i.Addresses, member.Address{Protocol: l.key, Address: cmp.Or(l.advertised, reached(l.bound, host))})
 		}
-		if a.advertised == "" {
-			a.advertised = reached(a.bound, host)
-		}
-		i.Addresses = append(i.Addresses, member.Address{Protocol: a.protocol, Address: a.advertised})
 	}
 	// The other listeners are registered only so that no node's connectors call them.
 	for _, p := range protocols() {
@@ -257,8 +249,20 @@ func (s *Server) describe(peers string) member.Info {
 			}
 		}
 	}
+	i.Addresses = withinLimit(i.Addresses)
 	slices.SortFunc(i.Addresses, func(a, b member.Address) int { return strings.Compare(a.Protocol, b.Protocol) })
 	return i
+}
+
+// withinLimit leaves out addresses until at most member.MaxAddresses remain, because the log refuses a node with more.
+// It chooses those that the ban on connectors needs least: no connector or mirror speaks these protocols.
+func withinLimit(all []member.Address) []member.Address {
+	for _, dispensable := range []string{"stomp+tls", "mqtt+tls", "stomp", "mqtt", "redis+tls"} {
+		if len(all) > member.MaxAddresses {
+			all = slices.DeleteFunc(all, func(a member.Address) bool { return a.Protocol == dispensable })
+		}
+	}
+	return all
 }
 
 // reached returns the address at which clients reach a listener. A wildcard address is replaced

@@ -29,7 +29,7 @@ func (s *Server) serveHTTP() {
 	}
 	s.http = s.newHTTPServer(web.New(s))
 	s.shedder.EndKeepAlives(s.http)
-	s.accept(protocolHTTP, s.http.Serve)
+	s.accept(protocolHTTP, func(l listener) error { return s.http.Serve(l) })
 }
 
 // newHTTPServer returns a server for h with the limits on connections, time and memory.

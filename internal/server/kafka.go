@@ -81,11 +81,30 @@ func (k kafkaService) CloseConnection(name, _ string) bool { return k.Server.Clo
 // Latencies implements ops.Timed.
 func (k kafkaService) Latencies() (produce, fetch ops.Histogram) { return k.Server.Latencies() }
 
+// kafkaListener is one of Kafka's listeners, each of which has its own advertised address.
+type kafkaListener struct {
+	key        string // in broker.Node.Addresses and member.Info.Addresses
+	advertised string // "" if none is configured
+	bound      string // "" if the listener is off
+}
+
+func (s *Server) kafkaListeners() []kafkaListener {
+	c := &s.opts.Config.Kafka
+	return []kafkaListener{
+		{kafka.PlaintextListener, c.Advertise, s.Address(protocolKafka, false)},
+		{kafka.TLSListener, c.TLSAdvertise, s.Address(protocolKafka, true)},
+		{kafka.InternalListener, c.InternalAdvertise, s.InternalAddress(protocolKafka)},
+	}
+}
+
 // self describes this node to clients. Without a configured address, a protocol advertises the
 // address that the client connected to.
 func (s *Server) self(id record.NodeID) broker.Node {
-	k := &s.opts.Config.Kafka
-	return broker.Node{ID: id, Addresses: map[string]string{"kafka": k.Advertise, "kafka+tls": k.TLSAdvertise}}
+	n := broker.Node{ID: id, Addresses: map[string]string{}}
+	for _, l := range s.kafkaListeners() {
+		n.Addresses[l.key] = l.advertised
+	}
+	return n
 }
 
 // groups are the settings of consumer groups.

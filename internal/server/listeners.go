@@ -23,6 +23,7 @@ type listener struct {
 	protocol  *protocol
 	secured   *tls.Config // nil without TLS
 	webSocket bool
+	internal  bool
 }
 
 // Listening returns the addresses that are bound, in the order of the table of protocols.
@@ -33,8 +34,11 @@ func (s *Server) Listening() []ops.Listener {
 		if l.webSocket {
 			title, hint = title+" over WebSocket", "WebSocket, path "+l.protocol.webSocket.Paths[0]
 		}
+		if l.internal {
+			title += " (internal)"
+		}
 		all = append(all, ops.Listener{
-			Protocol: l.protocol.name, Title: title, Hint: hint, WebSocket: l.webSocket,
+			Protocol: l.protocol.name, Title: title, Hint: hint, WebSocket: l.webSocket, Internal: l.internal,
 			Address: l.Addr().String(), TLS: l.secured != nil, Expires: listen.Expires(l.secured),
 		})
 	}
@@ -73,7 +77,10 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 		at := p.endpoint(&s.opts.Config)
 		bind(p, "listen", at.Listen, nil)
 		bind(p, "websocket-listen", at.WebSocket.Listen, nil)
-		if at.TLS.Listen == "" && at.WebSocket.TLSListen == "" {
+		if !at.Internal.TLS {
+			bind(p, "internal-listen", at.Internal.Listen, nil)
+		}
+		if !at.UsesTLS() {
 			continue
 		}
 		secured, err := listen.TLS(osfs.New(), listen.Files{
@@ -85,6 +92,9 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 		}
 		bind(p, "tls-listen", at.TLS.Listen, secured)
 		bind(p, "websocket-tls-listen", at.WebSocket.TLSListen, secured)
+		if at.Internal.TLS {
+			bind(p, "internal-listen", at.Internal.Listen, secured)
+		}
 	}
 	return errs
 }
@@ -104,7 +114,7 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	if err != nil {
 		return refuseListen(p.name+"."+setting, "--"+p.name+"-"+setting, address, err)
 	}
-	webSocket := strings.HasPrefix(setting, "websocket-")
+	webSocket, internal := strings.HasPrefix(setting, "websocket-"), strings.HasPrefix(setting, "internal-")
 	for _, l := range ls {
 		l = s.screened(l, p, secured)
 		if webSocket {
@@ -112,7 +122,7 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 			web.LocalHosts, web.Screen = s.localHosts(), mismatch.NewScreen(mismatch.WebSocket, s.log.With("protocol", p.name))
 			l = web.Listener(l)
 		}
-		s.listeners = append(s.listeners, listener{l, p, secured, webSocket})
+		s.listeners = append(s.listeners, listener{l, p, secured, webSocket, internal})
 	}
 	return nil
 }
@@ -175,7 +185,7 @@ func (s *Server) of(protocol string) (all []listener) {
 }
 
 // accept runs serve on each listener of a protocol; an error takes down the server.
-func (s *Server) accept(protocol string, serve func(net.Listener) error) {
+func (s *Server) accept(protocol string, serve func(listener) error) {
 	for _, l := range s.of(protocol) {
 		s.running.Go(func() {
 			if err := serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -205,9 +215,19 @@ func (s *Server) WebSocketAddress(protocol string, secure bool) string {
 	return s.address(protocol, secure, true)
 }
 
+// InternalAddress is Address for the protocol's internal listener, with or without TLS.
+func (s *Server) InternalAddress(protocol string) string {
+	for _, l := range s.of(protocol) {
+		if l.internal {
+			return l.Addr().String()
+		}
+	}
+	return ""
+}
+
 func (s *Server) address(protocol string, secure, webSocket bool) string {
 	for _, l := range s.of(protocol) {
-		if (l.secured != nil) == secure && l.webSocket == webSocket {
+		if (l.secured != nil) == secure && l.webSocket == webSocket && !l.internal {
 			return l.Addr().String()
 		}
 	}

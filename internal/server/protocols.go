@@ -59,6 +59,12 @@ type service interface {
 	Shutdown(ctx context.Context)
 }
 
+// internalService is a service that tells the clients of its internal listener from the others.
+type internalService interface {
+	// ServeInternal is Serve for the internal listener.
+	ServeInternal(net.Listener) error
+}
+
 type runningService struct {
 	service
 	protocol *protocol
@@ -90,7 +96,12 @@ func (s *Server) acceptClients() {
 	s.running.Go(func() { s.shedWhileUnfit(s.halted) })
 	for _, r := range s.services {
 		port := s.shedder.Port(r.protocol.name)
-		s.accept(r.protocol.name, func(l net.Listener) error { return r.Serve(port.Listener(l)) })
+		s.accept(r.protocol.name, func(l listener) error {
+			if inner, ok := r.service.(internalService); ok && l.internal {
+				return inner.ServeInternal(port.Listener(l))
+			}
+			return r.Serve(port.Listener(l))
+		})
 	}
 }
 

@@ -54,7 +54,7 @@ func (s *Status) slowDiskWarning() string {
 	return ""
 }
 
-// kafkaAddresses selects the addresses that are advertised to Kafka's clients, with and without TLS.
+// kafkaAddresses selects the addresses that are advertised to Kafka's clients, on any listener.
 func kafkaAddresses(all []member.Address) []member.Address {
 	return slices.DeleteFunc(slices.Clone(all), func(a member.Address) bool { return !strings.HasPrefix(a.Protocol, "kafka") })
 }

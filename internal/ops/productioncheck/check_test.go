@@ -113,10 +113,12 @@ func TestPlaintextSettings(t *testing.T) {
 		{Protocol: "kafka", Address: "127.0.0.1:9092"},
 		{Protocol: "kafka", Address: "[::1]:9092"},
 		{Protocol: "kafka", Address: "[::]:9093", TLS: true},
+		{Protocol: "kafka", Address: "[::]:9094", Internal: true},
+		{Protocol: "kafka", Address: "[::]:9095", Internal: true, TLS: true},
 		{Protocol: "amqp", Address: "[::]:5672"},
 		{Protocol: "http", Address: "192.0.2.1:15672"},
 	})
-	if want := []string{"amqp.listen", "http.listen"}; !slices.Equal(got, want) {
+	if want := []string{"kafka.internal-listen", "amqp.listen", "http.listen"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

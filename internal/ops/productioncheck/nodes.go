@@ -80,8 +80,11 @@ func plaintextSettings(listeners []ops.Listener) (settings []string) {
 	for _, l := range listeners {
 		if at, _ := netip.ParseAddrPort(l.Address); !l.TLS && !at.Addr().IsLoopback() { // the zero address is not loopback
 			name := ".listen"
-			if l.WebSocket {
+			switch {
+			case l.WebSocket:
 				name = ".websocket-listen"
+			case l.Internal:
+				name = ".internal-listen"
 			}
 			settings = append(settings, l.Protocol+name)
 		}
@@ -177,7 +180,8 @@ var tlsRules = []nodeRule{{
 	func(s *nodeSetup) string {
 		return problemIf(len(s.Plaintext) > 0, "other machines are served without TLS by %s", strings.Join(s.Plaintext, ", "))
 	},
-	"move the clients to the protocol's tls-listen, and make its listen empty or a loopback address",
+	"move the clients to the protocol's tls-listen, and make its listen empty or a loopback address; " +
+		"for kafka.internal-listen, set kafka.internal-tls",
 }, {
 	apitypes.ReviewFailed,
 	func(s *nodeSetup) string { return s.Certificates },

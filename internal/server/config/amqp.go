@@ -28,7 +28,7 @@ func (a *AMQP) setDefaults() {
 }
 
 func (a *AMQP) check() error {
-	return errors.Join(a.TLS.check("amqp"), a.TLS.checkLoginFrom("amqp", a.LoginFrom))
+	return errors.Join(a.checkTLS("amqp"), a.TLS.checkLoginFrom("amqp", a.LoginFrom))
 }
 
 // certificatePart validates a setting tls-login-from.

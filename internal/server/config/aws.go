@@ -15,7 +15,7 @@ func (a *AWS) setDefaults() {
 	a.Listen = DefaultAWS
 }
 
-func (a *AWS) check() error { return a.TLS.check("aws") }
+func (a *AWS) check() error { return a.checkTLS("aws") }
 
 func (*AWS) settings() []setting {
 	return []setting{

@@ -123,6 +123,8 @@ func specialValues() map[string]string {
 		"redis.tls-listen":            "127.0.0.1:8",
 		"kafka.advertise":             "host:7",
 		"kafka.tls-advertise":         "host:7",
+		"kafka.internal-advertise":    "host:7",
+		"kafka.internal-listen":       "127.0.0.1:9",
 		"kafka.tls-listen":            "127.0.0.1:8",
 		"amqp.tls-listen":             "127.0.0.1:8",
 		"http.tls-listen":             "127.0.0.1:8",
@@ -184,6 +186,10 @@ func requiredFlags(key string) (needs []string) {
 		}
 	}
 	switch key {
+	case "kafka.internal-advertise":
+		needs = []string{"--kafka-internal-listen=localhost:1"}
+	case "kafka.internal-tls":
+		needs = []string{"--kafka-internal-listen=localhost:1", "--kafka-tls-cert=x", "--kafka-tls-key=x"}
 	case "cluster.seeds":
 		needs = []string{"--cluster-secret-file=x"}
 	case "tier.access-key":
@@ -257,6 +263,10 @@ func TestRefusals(t *testing.T) {
 		{"a certificate for nothing", "", nil, []string{"--kafka-tls-cert=x"}, "kafka.tls-cert: kafka has no TLS listener; give it an address with --kafka-tls-listen"},
 		{"authorities for nothing", "http.tls-client-ca: x\n", nil, nil, "http.tls-client-ca: http has no TLS listener"},
 		{"an address to tell nobody", "", nil, []string{"--kafka-tls-advertise=a:1"}, "kafka.tls-advertise: kafka has no TLS listener"},
+		{"an internal address without its listener", "", nil, []string{"--kafka-internal-advertise=a:1"}, "--kafka-internal-listen"},
+		{"internal TLS without its listener", "", nil, []string{"--kafka-internal-tls"}, "kafka.internal-tls: kafka has no internal listener"},
+		{"internal TLS without a certificate", "kafka: {internal-listen: ':1', internal-tls: true}\n", nil, nil, "--kafka-tls-cert"},
+		{"a certificate beside plaintext", "kafka: {internal-listen: ':1', tls-cert: x}\n", nil, nil, "kafka has no TLS listener"},
 		{"certificates that none are asked for", "", nil, []string{"--amqp-tls-login-from=common_name"}, "--amqp-tls-client-ca"},
 		{"no version", "", nil, []string{"--amqp-product-version=4.x"}, `amqp.product-version: "4.x" is not a version`},
 		{"a part of a certificate", "", nil, []string{"--amqp-tls-login-from=serial"}, "must be one of none, distinguished_name, common_name"},

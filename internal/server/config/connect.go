@@ -11,7 +11,7 @@ type Connect struct {
 // setDefaults leaves the listener off, because Kafka Connect's own workers need its port.
 func (c *Connect) setDefaults() { c.EnvPrefix = "CONNECTOR_" }
 
-func (c *Connect) check() error { return c.TLS.check("connect") }
+func (c *Connect) check() error { return c.checkTLS("connect") }
 
 func (*Connect) settings() []setting {
 	rows := optionalSettings("connect", "Kafka Connect's REST API", "", func(c *Config) *Endpoint { return &c.Connect.Endpoint })

@@ -15,7 +15,7 @@ func (h *HTTP) setDefaults() {
 	h.OIDC.Scopes, h.OIDC.GroupsClaim = "profile,email", "groups"
 }
 
-func (h *HTTP) check() error { return errors.Join(h.TLS.check("http"), h.OIDC.check()) }
+func (h *HTTP) check() error { return errors.Join(h.checkTLS("http"), h.OIDC.check()) }
 
 func (*HTTP) settings() []setting {
 	return append([]setting{

@@ -10,6 +10,7 @@ import (
 type Kafka struct {
 	Endpoint
 	Advertise                  string
+	InternalAdvertise          string
 	AutoCreateTopics           bool
 	DefaultPartitions          int
 	GroupInitialRebalanceDelay time.Duration
@@ -39,9 +40,16 @@ func (k *Kafka) setDefaults() {
 }
 
 func (k *Kafka) check() error {
-	errs := []error{k.TLS.check("kafka")}
+	errs := []error{k.checkTLS("kafka")}
 	if k.TLS.Listen == "" {
 		errs = append(errs, idle("kafka", "tls-advertise", k.TLSAdvertise))
+	}
+	const noInternal = "kafka has no internal listener; give it an address with --kafka-internal-listen"
+	if k.Internal.Listen == "" && k.InternalAdvertise != "" {
+		errs = append(errs, errors.New("kafka.internal-advertise: "+noInternal))
+	}
+	if k.Internal.Listen == "" && k.Internal.TLS {
+		errs = append(errs, errors.New("kafka.internal-tls: "+noInternal))
 	}
 	if o := &k.OAuth; (o.JWKS == "") != (o.Issuer == "") || (o.JWKS == "") != (o.Audience == "") {
 		errs = append(errs, errors.New("kafka.oauth-jwks, kafka.oauth-issuer and kafka.oauth-audience: set all three or none; without the last two, tokens meant for other services would be accepted"))
@@ -62,6 +70,20 @@ func kafkaSettings() []setting {
 		{
 			"kafka.advertise", "host:port that Kafka clients are told to connect to; empty: the address they connected to",
 			func(c *Config) any { return &c.Kafka.Advertise }, advertisedAddress,
+		},
+		{
+			"kafka.internal-listen",
+			"address of a further Kafka listener with its own advertised address, as for other containers; empty disables it",
+			func(c *Config) any { return &c.Kafka.Internal.Listen }, listenAddress,
+		},
+		{
+			"kafka.internal-advertise",
+			"host:port that clients of the internal listener are told to connect to; empty: the address they connected to",
+			func(c *Config) any { return &c.Kafka.InternalAdvertise }, advertisedAddress,
+		},
+		{
+			"kafka.internal-tls", "serve TLS on the internal listener, with kafka.tls-cert and the other TLS settings of Kafka",
+			func(c *Config) any { return &c.Kafka.Internal.TLS }, nil,
 		},
 		{
 			"kafka.auto-create-topics", "create a topic when a client first names it (Kafka: auto.create.topics.enable)",

@@ -174,11 +174,12 @@ func (l *Loaded) check() error {
 	return errors.Join(errs...)
 }
 
-// check refuses a TLS listener without its certificate or key. It also refuses TLS files
+// checkTLS refuses a TLS listener without its certificate or key. It also refuses TLS files
 // without a TLS listener, since the operator would wrongly believe that connections are
 // encrypted.
-func (t *TLS) check(protocol string) error {
-	if t.Listen == "" {
+func (e *Endpoint) checkTLS(protocol string) error {
+	t := &e.TLS
+	if !e.UsesTLS() {
 		return errors.Join(idle(protocol, "tls-cert", t.Cert), idle(protocol, "tls-key", t.Key), idle(protocol, "tls-client-ca", t.ClientCA))
 	}
 	return errors.Join(needed(protocol, "tls-cert", t.Cert), needed(protocol, "tls-key", t.Key))

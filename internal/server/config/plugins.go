@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -16,9 +15,7 @@ type Plugin struct {
 func (p *Plugin) plugin() *Plugin { return p }
 
 func (p *Plugin) checkAs(protocol string) error {
-	either := p.TLS
-	either.Listen = cmp.Or(p.TLS.Listen, p.WebSocket.TLSListen)
-	return errors.Join(either.check(protocol), p.TLS.checkLoginFrom(protocol, p.LoginFrom))
+	return errors.Join(p.checkTLS(protocol), p.TLS.checkLoginFrom(protocol, p.LoginFrom))
 }
 
 // pluginSettings returns the rows of a Plugin. The usual ports are in the order of the rows.

@@ -23,6 +23,19 @@ type Endpoint struct {
 	TLS    TLS
 	// WebSocket has the further addresses of a Plugin. TLSListen uses the files of TLS.
 	WebSocket struct{ Listen, TLSListen string }
+	// Internal is Kafka's further listener, which has its own advertised address.
+	Internal InternalListener
+}
+
+// InternalListener is a listener for the clients of an inner network, such as other containers.
+type InternalListener struct {
+	Listen string // "" for none
+	TLS    bool   // with the files of Endpoint.TLS
+}
+
+// UsesTLS reports whether any of the listeners needs the files of TLS.
+func (e *Endpoint) UsesTLS() bool {
+	return e.TLS.Listen != "" || e.WebSocket.TLSListen != "" || e.Internal.Listen != "" && e.Internal.TLS
 }
 
 func (e *Endpoint) endpoint() *Endpoint { return e }

@@ -13,7 +13,7 @@ func (r *Redis) setDefaults() {
 	r.Listen = DefaultRedis
 }
 
-func (r *Redis) check() error { return r.TLS.check("redis") }
+func (r *Redis) check() error { return r.checkTLS("redis") }
 
 func (*Redis) settings() []setting {
 	return []setting{

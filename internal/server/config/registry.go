@@ -10,7 +10,7 @@ func (r *Registry) setDefaults() {
 	r.Listen = DefaultRegistry
 }
 
-func (r *Registry) check() error { return r.TLS.check("registry") }
+func (r *Registry) check() error { return r.checkTLS("registry") }
 
 func (*Registry) settings() []setting {
 	return optionalSettings("registry", "the schema registry", "a registry", func(c *Config) *Endpoint { return &c.Registry.Endpoint })

@@ -13,7 +13,7 @@ func (s *SQL) setDefaults() {
 	s.Listen = DefaultSQL
 }
 
-func (s *SQL) check() error { return s.TLS.check("sql") }
+func (s *SQL) check() error { return s.checkTLS("sql") }
 
 func (*SQL) settings() []setting {
 	return optionalSettings("sql", "the SQL API", "SQL", func(c *Config) *Endpoint { return &c.SQL.Endpoint })
