@@ -22,6 +22,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func (a *app) serveCommand() *cobra.Command {
@@ -181,25 +182,7 @@ func ExplainRefusal(err error) error {
 func (a *app) welcome(s *server.Server, c *config.Config) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Polylog %s, data in %s\n\n", s.Version(), c.Data.Dir)
-	listeners := s.Listening()
-	for i, l := range listeners {
-		listeners[i].Protocol += command.TextIf("-ws", l.WebSocket)
-	}
-	// localhost is bound to two addresses; the first is shown.
-	listeners = slices.CompactFunc(listeners, func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
-	for _, l := range listeners {
-		if l.Protocol == "amqp" && c.RequireLogin {
-			l.Hint = "" // it names the user guest
-		}
-		if !l.TLS {
-			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("  %-9s %s   %s", l.Protocol, l.Address, l.Hint), " "))
-		}
-	}
-	for _, l := range listeners {
-		if l.TLS {
-			fmt.Fprintf(&text, "  %-9s %s   TLS\n", l.Protocol+"s", l.Address)
-		}
-	}
+	text.WriteString(listenerLines(s.Listening(), s.Broker().Metadata.AccessSnapshot(), c.RequireLogin))
 	if b := s.Broker(); b.Gateway() {
 		fmt.Fprintf(&text, "\nNode %d is a gateway: it holds no messages, and Kafka clients can only bootstrap here.\n", b.NodeID())
 	}
@@ -218,6 +201,49 @@ func (a *app) welcome(s *server.Server, c *config.Config) error {
 	text.WriteString(forwarding(s.Address("kafka", true), c.Kafka.TLSAdvertise, "--kafka-tls-advertise"))
 	_, err := fmt.Fprint(a.Out, text.String()+"\nReady.\n")
 	return err
+}
+
+// listenerLines returns a line for each listener, first for those without TLS.
+func listenerLines(listeners []ops.Listener, users *access.Snapshot, requireLogin bool) string {
+	// localhost is bound to two addresses; the first is shown.
+	listeners = slices.CompactFunc(listeners, func(a, b ops.Listener) bool { return listenerName(a) == listenerName(b) })
+	width := len("stomp-wss")
+	for _, l := range listeners {
+		width = max(width, len(listenerName(l)))
+	}
+	var plain, secure strings.Builder
+	for _, l := range listeners {
+		text, hint := &plain, l.Hint
+		switch {
+		case l.TLS:
+			text, hint = &secure, "TLS"
+		case l.Protocol == "amqp":
+			hint = loginHint(l, users, requireLogin)
+		}
+		fmt.Fprintln(text, strings.TrimRight(fmt.Sprintf("  %-*s %s   %s", width, listenerName(l), l.Address, hint), " "))
+	}
+	return plain.String() + secure.String()
+}
+
+// listenerName returns a name such as mqtt, mqtts or mqtt-wss. An internal listener has the same name with and without TLS.
+func listenerName(l ops.Listener) string {
+	if l.Internal {
+		return l.Protocol + "-internal"
+	}
+	return l.Protocol + command.TextIf("-ws", l.WebSocket) + command.TextIf("s", l.TLS)
+}
+
+// loginHint says how the clients of the AMQP listener log in. The listener's own hint offers guest, which is right
+// only if guest is the only user, has its default password, and is accepted from every client that can connect.
+func loginHint(l ops.Listener, users *access.Snapshot, requireLogin bool) string {
+	if slices.ContainsFunc(users.Users(), func(u *access.User) bool { return u.Name != access.GuestName }) {
+		return "log in with your user and password"
+	}
+	at, _ := netip.ParseAddrPort(l.Address) // the zero address is not loopback
+	if users.Authenticate(access.GuestName, access.GuestName, at.Addr().IsLoopback() && !requireLogin) {
+		return l.Hint
+	}
+	return "needs a user: set " + config.EnvFirstUser + "=name:password"
 }
 
 // forwarding returns advice for Kafka clients that connect through a forwarded port, as with a
