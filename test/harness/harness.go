@@ -236,7 +236,7 @@ func (s *Server) watch(out io.Reader, ready chan struct{}) {
 // protocols are the listener names in the server's startup output.
 var protocols = []string{
 	"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys", "sql", "sqls", "connect",
-	"mqtt", "mqtts", "mqtt-ws", "mqtt-wss", "stomp", "stomps", "stomp-ws", "stomp-wss",
+	"mqtt", "mqtts", "mqtt-ws", "mqtt-wss", "stomp", "stomps", "stomp-ws", "stomp-wss", "kafka-internal",
 }
 
 // WithMQTT and WithSTOMP, among a server's flags, turn on the protocol's plain and WebSocket listeners.
