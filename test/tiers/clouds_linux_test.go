@@ -120,7 +120,8 @@ func createContainer(t *testing.T, server string) *http.Request {
 	check(t, err)
 	now := time.Now().UTC().Format(http.TimeFormat)
 	mac := hmac.New(sha256.New, []byte(azureSecret))
-	fmt.Fprintf(mac, "PUT%sx-ms-date:%s\nx-ms-version:%s\n/%s%s\nrestype:container", strings.Repeat("\n", 12), now, version, azureAccount, path)
+	fmt.Fprintf(mac, "PUT%sx-ms-date:%s\nx-ms-version:%s\n/%s%s\nrestype:container",
+		strings.Repeat("\n", 12), now, version, azureAccount, path)
 	r.Header.Set("X-Ms-Date", now)
 	r.Header.Set("X-Ms-Version", version)
 	r.Header.Set("Authorization", "SharedKey "+azureAccount+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))

@@ -12,9 +12,10 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/minio/crc64nvme"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // azureVersion is the version of the Blob service's API. Azure serves old versions indefinitely.
@@ -53,8 +54,13 @@ func openAzure(u *url.URL, c *Credentials, client *http.Client) (restAPI, error)
 // put sends a CRC-64, which is far cheaper than the MD5 that Azure accepts too.
 func (a *azureAPI) put(name string, data []byte) restRequest {
 	crc := binary.LittleEndian.AppendUint64(nil, crc64nvme.Checksum(data))
-	header := http.Header{"X-Ms-Blob-Type": {"BlockBlob"}, "X-Ms-Content-Crc64": {base64.StdEncoding.EncodeToString(crc)}}
-	return restRequest{method: http.MethodPut, url: a.container + "/" + name, header: header, body: [][]byte{data}, success: http.StatusCreated}
+	return restRequest{
+		method:  http.MethodPut,
+		url:     a.container + "/" + name,
+		header:  http.Header{"X-Ms-Blob-Type": {"BlockBlob"}, "X-Ms-Content-Crc64": {base64.StdEncoding.EncodeToString(crc)}},
+		body:    [][]byte{data},
+		success: http.StatusCreated,
+	}
 }
 
 func (a *azureAPI) get(name string) restRequest {
@@ -105,7 +111,7 @@ func (*azureAPI) parsePage(body []byte) (objects []Info, next string, err error)
 
 func (a *azureAPI) authorize(r *http.Request) error {
 	r.Header.Set("X-Ms-Version", azureVersion)
-	r.Header.Set("X-Ms-Date", time.Now().UTC().Format(http.TimeFormat))
+	r.Header.Set("X-Ms-Date", clock.System().Now().UTC().Format(http.TimeFormat))
 	return a.sign(r)
 }
 

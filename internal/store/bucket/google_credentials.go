@@ -12,6 +12,8 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/google"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 const googleScope = "https://www.googleapis.com/auth/devstorage.read_write"
@@ -70,6 +72,6 @@ func (m metadataTokens) Token() (*oauth2.Token, error) {
 	if json.Unmarshal([]byte(text), &token) != nil || token.AccessToken == "" {
 		return nil, errors.New("the metadata server has returned no token")
 	}
-	token.Expiry = time.Now().Add(time.Duration(token.ExpiresIn) * time.Second)
+	token.Expiry = clock.System().Now().Add(time.Duration(token.ExpiresIn) * time.Second)
 	return &token, nil
 }

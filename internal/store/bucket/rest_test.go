@@ -35,7 +35,12 @@ type interceptor func(http.ResponseWriter, *http.Request) bool
 var clouds = map[string]func(*testing.T, interceptor) *cloud{"azure": startAzure, "google": startGoogle}
 
 // startCloud starts a mock whose serve function gets the requests that intercept, which may be nil, leaves.
-func startCloud(t *testing.T, start func(http.Handler) *httptest.Server, intercept interceptor, serve func(*cloud, http.ResponseWriter, *http.Request)) *cloud {
+func startCloud(
+	t *testing.T,
+	start func(http.Handler) *httptest.Server,
+	intercept interceptor,
+	serve func(*cloud, http.ResponseWriter, *http.Request),
+) *cloud {
 	c := &cloud{t: t, objects: buckettest.NewMemory(nil)}
 	c.server = start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if intercept == nil || !intercept(w, r) {

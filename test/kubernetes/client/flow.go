@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"log"
+	"log/slog"
 	"strconv"
 	"sync"
 	"time"
@@ -57,7 +57,7 @@ func startFlow(ctx context.Context, client protocol) *flow {
 
 func repeat(call func() error) {
 	for err := call(); err != nil; err = call() {
-		log.Print(err)
+		slog.Warn("a call has failed", "error", err)
 		time.Sleep(sendEvery)
 	}
 }

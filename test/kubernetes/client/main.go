@@ -9,7 +9,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -31,7 +31,10 @@ func (s *service) address(port string) string { return net.JoinHostPort(s.host, 
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "load" {
-		go func() { log.Fatal(load(context.Background())) }()
+		go func() {
+			slog.Error("the client ends", "error", load(context.Background()))
+			os.Exit(1)
+		}()
 	}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
@@ -43,7 +46,10 @@ func load(ctx context.Context) error {
 	if !roots.AppendCertsFromPEM([]byte(os.Getenv("AUTHORITY"))) {
 		return errors.New("the variable AUTHORITY has no certificate")
 	}
-	s := &service{os.Getenv("SERVICE"), os.Getenv("USERNAME"), os.Getenv("PASSWORD"), &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
+	s := &service{
+		host: os.Getenv("SERVICE"), user: os.Getenv("USERNAME"), password: os.Getenv("PASSWORD"),
+		tls: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+	}
 	kafka, err := newKafka(s)
 	if err != nil {
 		return err
@@ -78,7 +84,7 @@ func countRefusals(ctx context.Context, address string, refused *atomic.Int64) {
 	for range time.Tick(sendEvery) {
 		conn, err := dialer.DialContext(ctx, "tcp", address)
 		if err != nil {
-			log.Print("a new connection: ", err)
+			slog.Warn("a new connection has failed", "error", err)
 			refused.Add(1)
 			continue
 		}

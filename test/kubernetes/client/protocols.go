@@ -35,7 +35,8 @@ func connectKafka(s *service, port string, more ...kgo.Opt) (*kgo.Client, error)
 
 func newKafka(s *service) (*kafkaClient, error) {
 	producer, producerErr := connectKafka(s, kafkaPort, kgo.AllowAutoTopicCreation())
-	consumer, consumerErr := connectKafka(s, kafkaPort, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics(name+"kafka"), kgo.ConsumerGroup("client"))
+	consumer, consumerErr := connectKafka(s, kafkaPort, kgo.AllowAutoTopicCreation(),
+		kgo.ConsumeTopics(name+"kafka"), kgo.ConsumerGroup("client"))
 	return &kafkaClient{s, producer, consumer}, errors.Join(producerErr, consumerErr)
 }
 
@@ -154,7 +155,8 @@ type redisClient struct {
 func newRedis(s *service) *redisClient {
 	config := s.tls.Clone()
 	config.ServerName = s.host
-	return &redisClient{redis.NewClient(&redis.Options{Addr: s.address(redisPort), Username: s.user, Password: s.password, TLSConfig: config}), "0"}
+	options := &redis.Options{Addr: s.address(redisPort), Username: s.user, Password: s.password, TLSConfig: config}
+	return &redisClient{redis.NewClient(options), "0"}
 }
 
 func (r *redisClient) send(ctx context.Context, body string) error {
