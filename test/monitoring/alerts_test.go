@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/logqueue"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/web/dashboards"
@@ -57,6 +58,8 @@ func (bareNode) Broker() *broker.Broker  { return nil }
 func (bareNode) Version() string         { return "test" }
 func (bareNode) Started() time.Time      { return time.Time{} }
 func (bareNode) State() ops.State        { return ops.Serving }
+
+func (bareNode) Logs() map[string]logqueue.Status { return nil }
 
 // pagesWith returns the server's pages of metrics for some findings.
 func pagesWith(findings ...health.Finding) http.Handler {

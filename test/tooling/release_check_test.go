@@ -99,7 +99,7 @@ func TestReleaseCheckResumesOnOneCommit(t *testing.T) {
 func TestLongCheckRunsTheFullForms(t *testing.T) {
 	r := newRepository(t, smallMakefile)
 	r.expect(".ci/release-check crash", "crash10/5", `1 passed, 0 failed.* steps remain`, true)
-	r.expect(".ci/release-check --long crash fuzz", "crash/ fuzz", `long-check: 2 passed.*\n +lifecycle \(19\), sim \(30\)\n$`, true)
+	r.expect(".ci/release-check --long crash fuzz", "crash/ fuzz", `long-check: 2 passed.*\n +lifecycle \(19\), sim \(34\)\n$`, true)
 }
 
 func TestReleaseCheckRefuses(t *testing.T) {

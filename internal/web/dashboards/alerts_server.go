@@ -14,7 +14,7 @@ var serverRules = []rule{
 		name: "PolylogNotReady", severity: health.Critical, delay: "5m",
 		expr:        `polylog_ready == 0`,
 		summary:     "{{ $labels.instance }} serves no clients.",
-		description: "It is recovering or catching up with its cluster; its log says which.",
+		description: "It is recovering, catching up with its cluster, or shedding its clients; its log says which.",
 		codes:       codes{health.NotReady},
 	},
 	{

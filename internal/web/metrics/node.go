@@ -19,7 +19,8 @@ import (
 func writeServer(s *scrape) {
 	s.one(gauge, "polylog_build_info", "Polylog and Go versions; always 1.", 1, "go", runtime.Version(), "version", s.node.Version())
 	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
-	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving))
+	sheds := s.node.Broker() != nil && !s.node.Members().Fitness().Serves()
+	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving && !sheds))
 	s.one(counter, "polylog_panics_total",
 		"Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
 	dropped := map[string]float64{}
