@@ -260,7 +260,7 @@ NODE := $(CURDIR)/bin/kubernetes
 kubernetes: released ## the release's image and chart on a real, contained node, through upgrades and faults: needs root, cgroup v1, micromamba, jq
 	packaging/release 0.0.0-test linux/amd64
 	test/kubernetes/prepare $(NODE) $(RELEASED) dist/polylog_0.0.0-test_linux_amd64.image.tar
-	$(E2E) -timeout 45m -v ./kubernetes -work $(NODE) -chart $(CURDIR)/dist/polylog-0.0.0-test.tgz
+	$(E2E) -timeout 45m -v ./kubernetes -folder $(NODE) -chart $(CURDIR)/dist/polylog-0.0.0-test.tgz
 
 packages: ## build this machine's packages, and install them into empty systems; needs root, debootstrap, rpm
 	packaging/release linux/$$($(GO) env GOARCH)

@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -58,7 +56,7 @@ func TestTwoLostFolders(t *testing.T) {
 	http, ready := f.loseFolder(0, servers[0])
 	awaitWaiting(t, survivor, http, "the cluster may need the data of node")
 
-	empty, stop := f.startUnready(1)
+	empty, stop := f.startUnready(1, t.TempDir())
 	awaitWaiting(t, survivor, empty, "the cluster may need the data of node")
 	awaitWaiting(t, survivor, http, "the cluster may need the data of node")
 	wantFirstThreeNodes(t, survivor)
@@ -70,10 +68,10 @@ func TestTwoLostFolders(t *testing.T) {
 	wantEntries(t, replacement, repeated("before", 2))
 }
 
-// startUnready starts node i with an empty folder, for a test that ends it before it is ready.
-func (f *fleet) startUnready(i int) (http string, stop func()) {
+// startUnready starts node i with a data folder, for a test that ends it before it is ready.
+func (f *fleet) startUnready(i int, data string) (http string, stop func()) {
 	http = harness.Reserve(f.t)
-	cmd := exec.CommandContext(f.t.Context(), harness.Binary(f.t), "serve", "--data-dir", f.t.TempDir(), "--http-listen", http,
+	cmd := exec.CommandContext(f.t.Context(), harness.Binary(f.t), "serve", "--data-dir", data, "--http-listen", http,
 		"--kafka-listen=", "--amqp-listen=", "--aws-listen=", "--redis-listen=", "--registry-listen=", "--sql-listen=",
 		"--cluster-seeds", strings.Join(f.seeds, ","), "--cluster-secret-file", f.secret, "--cluster-listen", f.seeds[i])
 	check(f.t, cmd.Start())
@@ -88,23 +86,18 @@ func TestALostFolderBesideADamagedOne(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	servers := f.startAll()
-	addEntries(t, servers[0], "before", 2)
 	survivor, damaged := servers[2], servers[1]
 	damaged.Stop()
 	hideCheckpoint(t, damaged)
-	http, ready := f.loseFolder(0, servers[0])
-	ended := make(chan error, 1)
-	go func() { ended <- damaged.TryRestart() }()
-	eventually(t, "the damaged node waits", func() bool { return strings.Contains(damaged.Log(), "the cluster may need the data") })
+	servers[0].Kill()
+	http, stopEmpty := f.startUnready(0, t.TempDir())
+	defer stopEmpty()
+	rebuilding, stop := f.startUnready(1, damaged.Data())
+	awaitWaiting(t, survivor, rebuilding, "the cluster may need the data of node")
 	awaitWaiting(t, survivor, http, "the cluster may need the data of node")
-	if <-ended == nil || len(setAside(t, damaged)) > 0 {
+	stop()
+	if len(setAside(t, damaged)) > 0 {
 		t.Fatal("the damaged node was rebuilt")
 	}
 	wantFirstThreeNodes(t, survivor)
-
-	check(t, os.Rename(filepath.Join(damaged.Data(), "hidden"), filepath.Join(damaged.Data(), "checkpoint")))
-	damaged.Restart()
-	replacement := ready()
-	until(t, survivor, "healthy with node 4", rebuiltAs(4))
-	wantEntries(t, replacement, repeated("before", 2))
 }

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	work  = flag.String("work", "", "the node's folder, in which `make kubernetes` has put the images and the previous release's chart")
+	work  = flag.String("folder", "", "the node's folder, in which `make kubernetes` has put the images and the previous release's chart")
 	chart = flag.String("chart", "", "the chart to test")
 )
 
