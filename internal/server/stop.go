@@ -16,11 +16,14 @@ import (
 var errStopOverdue = fmt.Errorf("the server did not stop within %s; its log lists the goroutines that were left", stopTime)
 
 // Stop answers the requests in flight, refuses new ones, and closes everything within a
-// second; a cluster member first waits for Manager.Leave. Acknowledged writes are on disk in
-// any case. Stop gives up after stopTime, which StopError then reports.
+// second; a cluster member first waits for Manager.Leave, and a pod for lingerAsPod. Acknowledged
+// writes are on disk in any case. Stop gives up after stopTime, which StopError then reports.
 func (s *Server) Stop() {
-	s.state.CompareAndSwap(int32(ops.Serving), int32(ops.Stopping))
-	s.stop.Do(func() { s.closeBefore(time.After(stopTime)) })
+	s.stop.Do(func() {
+		s.lingerAsPod()
+		s.state.CompareAndSwap(int32(ops.Serving), int32(ops.Stopping))
+		s.closeBefore(time.After(stopTime))
+	})
 }
 
 // StopError returns an error if Stop has given up. The process should then exit, since it still locks the

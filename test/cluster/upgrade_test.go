@@ -3,6 +3,8 @@ package cluster
 import (
 	"flag"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -154,6 +156,26 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	if !strings.Contains(said, "needs a newer version") {
 		t.Errorf("an old node that joins says %s", said)
 	}
+}
+
+// TestUpgradeBeforeACloudsBucket: the previous release could not read such a bucket, so the way back must be closed first.
+func TestUpgradeBeforeACloudsBucket(t *testing.T) {
+	bucket := httptest.NewServer(http.NotFoundHandler())
+	defer bucket.Close()
+	s := harness.StartOn(t, previousRelease(t), t.TempDir())
+	s.Machine.Env = append(s.Machine.Env, "POLYLOG_TIER_URL=gs://logs?endpoint="+bucket.URL)
+	restartWith(s, "")
+	statusSays := func(words string) {
+		eventually(t, "the status says "+words, func() bool {
+			out, errs, _ := s.CLI("", "tier", "status")
+			return strings.Contains(out+errs, words)
+		})
+	}
+	statusSays("finish the upgrade")
+	if out, errs, code := s.CLI("", "cluster", "finish-upgrade"); code != 0 {
+		t.Fatal(out, errs)
+	}
+	statusSays("the bucket does not exist")
 }
 
 // TestUpgradeSingleNode: a standalone node can be downgraded until its upgrade is final.

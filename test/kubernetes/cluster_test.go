@@ -106,7 +106,7 @@ func (c cluster) describe() {
 	c.Log(pods)
 	names, _ := c.try("kubectl", "get", "pods", "-o", "name")
 	for pod := range strings.FieldsSeq(names) {
-		log, err := c.try("kubectl", "logs", "--tail=60", pod)
+		log, err := c.try("kubectl", "logs", "--tail=100", pod)
 		c.Logf("%s: %v\n%s", pod, err, log)
 	}
 }

@@ -49,15 +49,17 @@ func TestKubernetes(t *testing.T) {
 	c.awaitSettled(3)
 	c.startClient()
 	for _, s := range steps {
-		passed := t.Run(s.name, func(t *testing.T) {
+		finished := false
+		t.Run(s.name, func(t *testing.T) {
 			c := cluster{t}
 			s.run(c)
+			finished = true
 			longest, refused := c.judgeClients()
 			if s.longestWait > 0 && longest > s.longestWait || refused > 0 && !s.mayRefuse {
 				t.Errorf("a client has waited for %s, and %d new connections have failed", longest, refused)
 			}
 		})
-		if !passed {
+		if !finished {
 			return
 		}
 	}

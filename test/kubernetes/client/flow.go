@@ -70,7 +70,8 @@ func (f *flow) produce(ctx context.Context) {
 		f.mu.Unlock()
 		repeat(func() error { return f.client.send(ctx, body) })
 		f.mu.Lock()
-		f.acknowledged, f.longest = number+1, max(f.longest, time.Since(began))
+		f.acknowledged = number + 1
+		f.noteWait("acknowledgement", began)
 		f.mu.Unlock()
 		time.Sleep(sendEvery)
 	}
@@ -80,8 +81,18 @@ func (f *flow) received(body string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if began, first := f.underWay[body]; first {
-		f.longest = max(f.longest, time.Since(began))
+		f.noteWait("arrival", began)
 		delete(f.underWay, body)
+	}
+}
+
+// noteWait logs a new longest wait, so that it can be compared with the pods' logs. The caller holds f.mu.
+func (f *flow) noteWait(what string, began time.Time) {
+	if wait := time.Since(began); wait > f.longest {
+		f.longest = wait
+		if wait > time.Second {
+			slog.Info("a long wait has ended", "for", what, "client", fmt.Sprintf("%T", f.client), "seconds", wait.Seconds())
+		}
 	}
 }
 

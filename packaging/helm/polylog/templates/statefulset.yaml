@@ -2,8 +2,6 @@
 {{- $name := include "polylog.name" . -}}
 {{- $clustered := gt (int .Values.replicas) 1 -}}
 {{- $tls := .Values.tls.existingSecret -}}
-{{- /* Kubernetes can pause a pod that it stops from 1.30 on. */ -}}
-{{- $pauses := and $clustered (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) -}}
 {{- $zones := include "polylog.zones" . | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -39,7 +37,7 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
       {{- end }}
-      terminationGracePeriodSeconds: {{ ternary 40 30 $pauses }}
+      terminationGracePeriodSeconds: 45
       enableServiceLinks: false # their variables would start with POLYLOG_, like settings
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -66,11 +64,6 @@ spec:
             {{- if $clustered }}
             - {name: cluster, containerPort: 7633}
             {{- end }}
-          {{- if $pauses }}
-          lifecycle:
-            # The pod keeps serving until no Service sends new clients to it.
-            preStop: {sleep: {seconds: 10}}
-          {{- end }}
           livenessProbe:
             httpGet: {path: /livez, {{ include "polylog.probed" . }}}
             failureThreshold: 6

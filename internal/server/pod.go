@@ -10,24 +10,44 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// A recreated pod has a new IP address, but Kubernetes' DNS caches the old one, usually for 30 s. The other nodes
-// find the pod anyway, and Kafka's clients do not. So it goes on starting until its name resolves to it: until then it
-// gets no shards to lead, and no rollout or eviction takes the next pod.
+// This file adapts the start and the stop of a cluster's node to Kubernetes, whose DNS and Services learn of both late.
 
 const (
-	// podNameTime bounds that wait, since a headless Service may publish only the pods that are ready.
+	// podNameTime bounds awaitPodName, since a headless Service may publish only the pods that are ready.
 	podNameTime  = time.Minute
 	podNameEvery = 250 * time.Millisecond
 	// podNameAnswers is how many answers in a row must be right, because each DNS server has its own cache.
 	podNameAnswers = 6
+	// podLingerTime is longer than Kafka's clients take to refresh their metadata, and Services to drop a pod.
+	podLingerTime = 10 * time.Second
 )
 
-// awaitPodName returns at once unless this node is a pod that advertises its name in a headless Service.
-func (s *Server) awaitPodName(ctx context.Context) error {
+// ownPodName returns "" unless this node is a pod that advertises its name in a headless Service.
+func (s *Server) ownPodName() string {
 	hostname, _ := os.Hostname() // without one, no name is the pod's
-	name := podName(s.opts.Config.Cluster.Advertise, hostname)
+	return podName(s.opts.Config.Cluster.Advertise, hostname)
+}
+
+// lingerAsPod hands a stopping pod's shards over, and keeps it serving for a while. The Service still sends it new
+// clients at first. And Kafka's clients must learn the new leaders from it: once the pod's IP address is gone,
+// nothing refuses their connections, so each attempt takes its whole timeout.
+func (s *Server) lingerAsPod() {
+	if s.ownPodName() == "" || s.State() != ops.Serving {
+		return
+	}
+	s.log.Info("the pod hands its shards over, and stops once its clients have had time to notice", "after", podLingerTime)
+	s.members.Leave()
+	time.Sleep(podLingerTime)
+}
+
+// awaitPodName keeps a pod starting until its name resolves to it. A recreated pod has a new IP address, but DNS caches
+// the old one, usually for 30 s. The other nodes find the pod anyway, and Kafka's clients do not. While it is starting,
+// it gets no shards to lead, and no rollout or eviction takes the next pod.
+func (s *Server) awaitPodName(ctx context.Context) error {
+	name := s.ownPodName()
 	if name == "" {
 		return nil
 	}
