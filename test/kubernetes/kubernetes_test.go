@@ -27,14 +27,16 @@ type step struct {
 }
 
 var steps = []step{
-	{"upgrade from the previous release", upgradeFromPrevious, plannedWait, true}, // its pods stop without a pause
+	// Its pods do not linger, so a Kafka client can wait for its whole timeout of 10 s at an address that is gone.
+	{"upgrade from the previous release", upgradeFromPrevious, faultWait, true},
 	{"refused upgrades", refuseUpgrades, plannedWait, false},
 	{"production values", serveOnlyTLS, plannedWait, false},
 	{"deleted pod", deletePod, plannedWait, false},
 	{"larger volumes", enlargeVolumes, plannedWait, false},
-	{"five pods and three", scaleUpAndDown, plannedWait, false},
+	{"five pods and three", scaleUpAndDown, plannedWait, true}, // a retired pod exits while it is in the Service
 	{"rolling restart", restartAll, plannedWait, false},
 	{"lost volume", loseVolume, faultWait, true},
+	{"load balancers", addLoadBalancers, plannedWait, false}, // late, because they hide the DNS cache from Kafka's clients
 	{"wrong image in all pods", repairWrongImage, 0, true},
 }
 
@@ -101,25 +103,25 @@ func refuseUpgrades(c cluster) {
 }
 
 func serveOnlyTLS(c cluster) {
-	c.upgrade("tls.only=true,external.enabled=true,external.domain=outside.test,zones.enabled=true,serviceAccount.create=true")
+	c.upgrade("tls.only=true,zones.enabled=true,serviceAccount.create=true")
 	for _, n := range c.awaitSettled(3).Nodes {
 		if n.Rack != "a" {
 			c.Errorf("node %d is in the rack %q, and not in its zone", n.ID, n.Rack)
 		}
 	}
-	c.wantBrokers("9093", "outside.test")
-	c.wantBrokers("9094", podNames)
 	c.run("helm", "test", "polylog")
 	review, _ := c.polylog("check production") // other findings fail it
-	if !strings.Contains(review, "TLS") || strings.Contains(review, "without TLS") {
-		c.Errorf("the production check says:\n%s", review)
-	}
+	c.wantText(strings.Join(strings.Fields(review), " "), "tls passed")
 	if banner := c.kubectl("logs polylog-0"); strings.Contains(banner, "guest:guest") {
 		c.Errorf("the banner offers guest:\n%s", banner)
 	}
-	// The other steps must cope with the DNS cache, which a load balancer would hide.
-	c.upgrade("external.enabled=false")
+}
+
+func addLoadBalancers(c cluster) {
+	c.upgrade("external.enabled=true,external.domain=outside.test")
 	c.awaitSettled(3)
+	c.wantBrokers("9093", "outside.test")
+	c.wantBrokers("9094", podNames)
 }
 
 func deletePod(c cluster) {

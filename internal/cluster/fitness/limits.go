@@ -51,10 +51,11 @@ const (
 	// the shortest stay of shards whose load causes the alarm, and the longest wait of their publishers.
 	freshAlarmFor = 10 * time.Second
 
-	// SlowWrite is the typical time of a write above which a disk is steadily slow, if that is also SlowFactor
-	// times the other nodes'. The time is that of the last writeWindow, with leastWriteSamples seconds of writes.
-	SlowWrite         = 100 * time.Millisecond
-	SlowFactor        = 5
+	// SlowWrite is the typical time of a write above which a disk can be steadily slow.
+	SlowWrite = 100 * time.Millisecond
+	// SlowFactor is how many times as long as the other nodes' its writes must take for that.
+	SlowFactor = 5
+	// The typical time is that of the last writeWindow, and takes leastWriteSamples seconds with writes.
 	writeWindow       = 30 * time.Second
 	leastWriteSamples = 10
 
