@@ -11,28 +11,44 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// absence tracks, on the metadata group's leader, a node that no other node can reach.
+// absence tracks, on the metadata group's leader, a node that no other node can reach, or that has shed its clients.
 type absence struct {
-	since time.Time
+	// silentSince and sheddingSince are zero while that is not the case.
+	silentSince, sheddingSince time.Time
 	// ended is set once EndIncarnation is proposed for the node, and cleared if that fails.
 	ended atomic.Bool
 }
 
-// endIncarnations deletes the exclusive queues of dead nodes: nodes that have been silent for a
-// long time or have no running process.
+// lasted returns for how long a condition has held, and keeps its beginning in since.
+func lasted(holds bool, since *time.Time, now time.Time) time.Duration {
+	switch {
+	case !holds:
+		*since = time.Time{}
+		return 0
+	case since.IsZero():
+		*since = now
+	}
+	return now.Sub(*since)
+}
+
+// endIncarnations deletes the exclusive queues of nodes that have been silent for a long time, have no running process,
+// or have shed their clients. A node with a lossy link is never silent for long, and may fail to delete them itself.
 func (m *Manager) endIncarnations() {
+	now := m.env.Now()
 	for _, id := range m.peerIDs {
-		if m.reports.get(id) != nil || m.reports.reached(id) || m.metadata.CutOff() {
+		silent, sheds := m.reports.get(id) == nil && !m.reports.reached(id), !m.reports.lastVerdict(id).Serves()
+		if !silent && !sheds || m.metadata.CutOff() {
 			delete(m.absent, id)
 			continue
 		}
 		a := m.absent[id]
 		if a == nil {
-			a = &absence{since: m.env.Now()}
+			a = &absence{}
 			m.absent[id] = a
 		}
-		silent := m.env.since(a.since)
-		if (silent > broker.IncarnationTimeout || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
+		silentFor, shedFor := lasted(silent, &a.silentSince, now), lasted(sheds, &a.sheddingSince, now)
+		gone := silentFor > broker.IncarnationTimeout || silentFor > reportEvery && m.Refuses(id) || shedFor > shedOwnerTime
+		if gone && !a.ended.Swap(true) {
 			m.o.Logger.Info("a node is considered dead: its exclusive queues are deleted", "node", uint64(id))
 			m.metadata.EndIncarnation(id, func(err error) { a.ended.Store(err == nil) })
 		}

@@ -66,6 +66,9 @@ const (
 	// rebuildTime is how long a node with unusable data asks to be replaced before it tries to
 	// open that data again.
 	rebuildTime = 30 * time.Second
+	// shedOwnerTime is how long a node has reported that it sheds its clients before the others delete its exclusive
+	// queues. A node that has just recovered deletes them itself, and must not lose its new clients.
+	shedOwnerTime = 5 * time.Second
 	// neededTime bounds how long a stopping node waits until it is safe to stop, and leaveTime
 	// how long it waits for its leadership transfers. drainLook is the polling interval during
 	// those transfers.
