@@ -94,7 +94,7 @@ func (c cluster) wantBrokers(port, domain string) {
 }
 
 func refuseUpgrades(c cluster) {
-	c.wantText(c.refusedUpgrade(`settings.kafka\.defualt-partitions=3`), "there is no setting kafka.defualt-partitions")
+	c.wantText(c.refusedUpgrade(`settings.kafka\.default-partition=3`), "there is no setting kafka.default-partition")
 	c.wantText(c.refusedUpgrade("insecure=true,service.type=LoadBalancer"), "asks for no login")
 	c.wantText(c.refusedUpgrade("storage.size=1Gi"), "cannot shrink")
 	c.refusedUpgrade("image.tag=missing", "--timeout=15s")
