@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -96,8 +97,7 @@ func (c *conn) Serve() {
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		c.note("writing", c.writeLoop())
-		c.Abort()
+		c.endWriting(c.writeLoop())
 	}()
 	if err := c.readLoop(); !errors.Is(err, errDraining) {
 		c.note("reading", err)
@@ -106,6 +106,17 @@ func (c *conn) Serve() {
 	<-written
 	c.session.run.Close()
 	c.session.close()
+}
+
+// endWriting aborts the connection for the reason that has ended its writer.
+func (c *conn) endWriting(err error) {
+	c.note("writing", err)
+	// The client must repeat such a request. After an orderly end before the connection's first
+	// response, franz-go would fail its records instead.
+	if errors.Is(err, broker.ErrUnavailable) || errors.Is(err, broker.ErrAbandoned) {
+		listen.Sever(c.nc)
+	}
+	c.Abort()
 }
 
 // note logs why a connection closed, unless the reason is routine.

@@ -7,8 +7,7 @@ func (c *conn) Flush() {
 	for {
 		err := c.work(true)
 		if err != nil {
-			c.note("writing", err)
-			c.Abort()
+			c.endWriting(err)
 		}
 		if c.pipe.yield(true, c.out.Size() > 0) {
 			return
