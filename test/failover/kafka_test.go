@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,8 +34,17 @@ func createTopic(ctx context.Context, s *session) (string, error) {
 	return s.object, kerr.ErrorForCode(response.Topics[0].ErrorCode)
 }
 
+// franz returns a client of franz-go. It may wait for a silent node once for its request, and then for up to three
+// new connections in turn, so its timeouts must be shorter than those of other clients.
+func (s *session) franz(opts ...kgo.Opt) (*kgo.Client, error) {
+	if s.w.fault.silent {
+		opts = append(opts, kgo.ProduceRequestTimeout(5*time.Second), kgo.RequestTimeoutOverhead(3*time.Second))
+	}
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(s.address))...)
+}
+
 func produceFranz(ctx context.Context, s *session) error {
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.DefaultProduceTopic(s.object))
+	c, err := s.franz(kgo.DefaultProduceTopic(s.object))
 	if err != nil {
 		return err
 	}
@@ -52,7 +62,7 @@ func produceFranz(ctx context.Context, s *session) error {
 }
 
 func consumeFranz(ctx context.Context, s *session) error {
-	c, err := kgo.NewClient(kgo.WithContext(ctx), kgo.SeedBrokers(s.address), kgo.ConsumeTopics(s.object), kgo.ConsumerGroup(s.object))
+	c, err := s.franz(kgo.WithContext(ctx), kgo.ConsumeTopics(s.object), kgo.ConsumerGroup(s.object))
 	if err != nil {
 		return err
 	}
