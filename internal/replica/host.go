@@ -24,8 +24,8 @@ type Options struct {
 	Transport Transport
 	// Clock is the only source of time; nil means the system clock.
 	Clock clock.Clock
-	// Loops is the number of loops that drive the groups, from 1 to the number of cores. 0
-	// means half the cores, since connections need the other half.
+	// Loops is the number of loops that drive the groups. 0 means half the cores, since
+	// connections need the other half.
 	Loops int
 	// KeepLog is how many bytes of log below its checkpoint a replicated group keeps for
 	// lagging members; KeepLogForSlow is how many a leader keeps for a member that it knows to
@@ -118,8 +118,7 @@ func newHost(o Options, s storage, t tuning) *Host {
 	h.work.wake, h.flushWake = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.moves.rate = t.moveRate
 	h.groupsMu.byID = map[record.ShardID]*Group{}
-	cores := runtime.GOMAXPROCS(0)
-	for i := range min(cmp.Or(o.Loops, max(cores/2, 1)), cores) {
+	for i := range cmp.Or(o.Loops, max(runtime.GOMAXPROCS(0)/2, 1)) {
 		h.loops = append(h.loops, newLoop(h, i))
 	}
 	return h

@@ -199,13 +199,28 @@ func (n *node) touch() {
 // maxSteps bounds a node's steps at one instant, to detect livelock.
 const maxSteps = 100_000
 
+// stepLoop steps one loop that has work, and reports whether there was one. With several loops it
+// starts to look at a random one, because real loops run in any order.
+func (p *process) stepLoop() bool {
+	loops, first := p.host.Loops(), 0
+	if loops > 1 {
+		first = p.n.w.disks.IntN(loops)
+	}
+	for i := range loops {
+		if !p.dead && p.host.Step((first+i)%loops) {
+			return true
+		}
+	}
+	return false
+}
+
 // work runs all of the node's immediate work; work that takes time is scheduled as an event.
 func (n *node) work() {
 	if n.down || n.paused {
 		return
 	}
 	p := n.process
-	for steps := 0; !p.dead && (p.host != nil && !p.replaying && p.host.Step(0) || p.wake()); steps++ {
+	for steps := 0; !p.dead && (p.host != nil && !p.replaying && p.stepLoop() || p.wake()); steps++ {
 		if steps > maxSteps {
 			n.w.fail("node %d does not come to rest", n.id)
 			return

@@ -81,6 +81,7 @@ type Options struct {
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
 	UnequalDisks    bool // see varyDisks
+	Loops           int  // how many loops drive a node's shards, as on a machine with twice as many cores; 0 means 1
 	Overlap         bool // the WAL uses direct I/O, and its writes overlap
 	// Racks is the number of racks, 0 if the nodes name none. RepairAfter and Manual are those of
 	// membership.Options.
@@ -145,6 +146,7 @@ func Derive(seed uint64, nodes int) Options {
 		o.Level, o.Upgrades = memberstate.OldestLevel, true
 	}
 	o.Overlap = seed%7 == 2 || seed%7 == 5
+	o.Loops = []int{1, 1, 2, 4}[seed/3%4]
 	o.UnequalDisks = nodes > 1 && seed%17%3 == 2
 	if nodes > 1 && seed%6 == 4 {
 		o.Gateways = 1 + int(seed/6%2)
@@ -189,6 +191,9 @@ func (o Options) String() string {
 	}
 	if o.Overlap {
 		text += " overlap=true"
+	}
+	if o.Loops > 1 {
+		text += fmt.Sprintf(" loops=%d", o.Loops)
 	}
 	if o.UnequalDisks {
 		text += " disks=unequal"

@@ -139,7 +139,7 @@ func (p *process) open() error {
 	}
 	p.store.SetCache(o.Cache)
 	p.host = replica.New(replica.Options{
-		Node: n.id, Store: p.store, Transport: p.members, Clock: p.clock(), Loops: 1, Logger: p.logger,
+		Node: n.id, Store: p.store, Transport: p.members, Clock: p.clock(), Loops: max(o.Loops, 1), Logger: p.logger,
 		KeepLog: o.KeepLog, KeepLogForSlow: 4 * o.KeepLog, EntryBytes: 8 << 10, GroupBytes: o.GroupBytes, Fatal: p.members.HostFailed,
 	})
 	bo := broker.Options{
