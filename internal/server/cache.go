@@ -39,7 +39,10 @@ func (c *cache) adjust() (next time.Duration) {
 	held, groups := c.held(), cgroups(c.readFile)
 	free, ok := freeMemory(c.readFile, groups)
 	if !ok {
-		return memoryLooks // the store's own default stays
+		if size, _ := c.most.Of(0); size > 0 { // a share of an unknown amount leaves the store's own default
+			c.set(int64(size))
+		}
+		return memoryLooks
 	}
 	all := uint64(free + held)
 	most, err := c.most.Of(all)

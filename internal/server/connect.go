@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/s3sink"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/web"
@@ -67,7 +68,7 @@ func (s *Server) createSpool() (string, error) {
 		return os.MkdirTemp("", "polylog-connect-")
 	}
 	dir := filepath.Join(s.dataDir(), spoolFolder)
-	if err := os.RemoveAll(dir); err != nil {
+	if err := osfs.New().RemoveAll(dir); err != nil {
 		return "", err
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -83,7 +84,7 @@ func (s *Server) closeConnectors() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.spool != "" {
-		s.closing("the temporary files of connectors", os.RemoveAll(c.spool))
+		s.closing("the temporary files of connectors", osfs.New().RemoveAll(c.spool))
 	}
 }
 

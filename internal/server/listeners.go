@@ -13,6 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -105,7 +106,7 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 		return nil
 	}
 	ls, err := bound(ctx, address)
-	if address == p.optionalAddress && errors.Is(err, syscall.EADDRINUSE) {
+	if address == p.optionalAddress && syserr.Is(err, syscall.EADDRINUSE) {
 		// An upgrade that adds this listener must not keep the server from starting.
 		s.log.Warn("a protocol is disabled because another program uses its default port",
 			"protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
@@ -163,7 +164,7 @@ func bound(ctx context.Context, address string) ([]net.Listener, error) {
 		switch {
 		case err == nil:
 			return []net.Listener{four, six}, nil
-		case !errors.Is(err, syscall.EADDRINUSE):
+		case !syserr.Is(err, syscall.EADDRINUSE):
 			return []net.Listener{four}, nil // there is no IPv6
 		}
 		_ = four.Close()

@@ -18,7 +18,7 @@ func limitMemory(readFile func(string) ([]byte, error), env string) {
 	}
 }
 
-func limitMemoryOfContainer() { limitMemory(os.ReadFile, os.Getenv("GOMEMLIMIT")) }
+func limitMemoryOfContainer() { limitMemory(readKernelFile, os.Getenv("GOMEMLIMIT")) }
 
 // pace tunes the garbage collector to allow about garbageBytes of garbage, or the size
 // of the scannable heap if that is larger, instead of Go's default, the size of the

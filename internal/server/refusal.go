@@ -6,6 +6,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -29,12 +30,12 @@ func (r *Refusal) Unwrap() error { return r.Err }
 func refuseListen(setting, flag, address string, err error) error {
 	r := &Refusal{Setting: setting, Err: fmt.Errorf("listening on %s: %w", address, err)}
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case syserr.Is(err, syscall.EADDRINUSE):
 		r.Err, r.Busy = fmt.Errorf("another program listens on %s", address), true
 		r.Way = fmt.Sprintf("give it another address with %s, port 0 for a free one, or switch it off with %s ''", flag, flag)
-	case errors.Is(err, syscall.EACCES):
+	case syserr.Is(err, syscall.EACCES):
 		r.Way = fmt.Sprintf("ports below 1024 need privileges; give it another address with %s", flag)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case syserr.Is(err, syscall.EADDRNOTAVAIL):
 		r.Err = fmt.Errorf("this machine does not have the address %s", address)
 		r.Way = fmt.Sprintf("give it an address of this machine with %s", flag)
 	default:
@@ -54,13 +55,15 @@ func refuseData(dir string, err error) error {
 		r.Way = "stop that one, or give this one a folder of its own with --data-dir"
 	case errors.Is(err, store.ErrNewerFormat):
 		r.Way = "start the version that wrote it, or a newer one; nothing was changed"
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT):
 		r.Err = fmt.Errorf("%s: the disk is full", dir)
 		r.Way = "free some space, or choose a folder on another disk with --data-dir; nothing was lost"
-	case errors.Is(err, store.ErrReadOnly), errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, store.ErrReadOnly), errors.Is(err, os.ErrPermission), syserr.Is(err, syscall.EROFS):
 		r.Err = fmt.Errorf("%s cannot be written by this user", dir)
 		r.Way = "make it writable, or choose another folder with --data-dir"
-	case errors.Is(err, syscall.ENOTDIR), nowhere:
+	case syserr.Is(err, syscall.EAGAIN): // only Windows keeps a file from one program because another has it open
+		r.Way = "close the program that has this file open, or exclude the folder from virus scans and backups; nothing was lost"
+	case syserr.Is(err, syscall.ENOTDIR), nowhere:
 		r.Way = "no folder can be made there; choose another with --data-dir"
 	default:
 		r.Way = "nothing was changed; see docs/operate/damage.md before touching the folder"

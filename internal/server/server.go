@@ -229,7 +229,7 @@ func prepare(opts Options) *Server {
 	}
 	s.halt, s.haltLoops, s.haltLinks = func() {}, func() {}, func(context.Context) {}
 	s.meter.Now, s.damageFound = clusterTime.Now, make(chan struct{}, 1)
-	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
+	s.memory = newWatermark(readKernelFile, s.giveBack, s.cached, s.log)
 	s.memory.mapped = s.mapped
 	return s
 }
@@ -413,7 +413,7 @@ func (s *Server) runBackground() {
 	}
 	if !s.opts.Embedded {
 		s.running.Go(func() { s.memory.watch(ctx) })
-		s.running.Go(func() { cacheOf(st, c.Memory.Cache, os.ReadFile).watch(ctx) })
+		s.running.Go(func() { cacheOf(st, c.Memory.Cache, readKernelFile).watch(ctx) })
 	}
 }
 

@@ -268,7 +268,7 @@ func (w *watermark) resident() uint64 {
 func machineMemory(readFile func(string) ([]byte, error)) uint64 {
 	text, err := readFile("/proc/meminfo")
 	if err != nil {
-		return 0
+		return installedMemory()
 	}
 	line, _, _ := strings.Cut(string(text), "\n")
 	f := strings.Fields(line) // MemTotal: 16384 kB

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -311,7 +312,7 @@ func TestFullDiskHeals(t *testing.T) {
 		t.Fatal("no checkpoint, though it would free files")
 	}
 	cut := []GroupCut{{Applied: x.last, Term: 1, CompactTo: x.last, Pages: []Page{{[]byte("k"), []byte("v")}}}}
-	if err := x.s.Checkpoint(cut); !vfs.IsNoSpaceError(err) || errors.Is(err, ErrDead) {
+	if err := x.s.Checkpoint(cut); !osfs.IsFull(err) || errors.Is(err, ErrDead) {
 		t.Fatalf("checkpoint on a full disk: %v", err)
 	}
 	if _, err := mem.Stat("data/checkpoint/BALLAST"); err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
@@ -54,7 +55,7 @@ func lockDir(files vfs.FS, dir string) (io.Closer, error) {
 	// Failing to create the file gives a PathError. A held lock gives some other,
 	// system-specific error.
 	var path *fs.PathError
-	if !errors.As(err, &path) && !errors.Is(err, syscall.EROFS) {
+	if !errors.As(err, &path) && !syserr.Is(err, syscall.EROFS) {
 		return nil, fmt.Errorf("%s: %w", dir, ErrLocked)
 	}
 	return nil, dirError(dir, err)
@@ -62,7 +63,7 @@ func lockDir(files vfs.FS, dir string) (io.Closer, error) {
 
 // dirError adds the directory to err, and ErrReadOnly if it is not writable.
 func dirError(dir string, err error) error {
-	if errors.Is(err, syscall.EROFS) || oserror.IsPermission(err) {
+	if syserr.Is(err, syscall.EROFS) || oserror.IsPermission(err) {
 		return fmt.Errorf("%s: %w: %w", dir, ErrReadOnly, err)
 	}
 	return fmt.Errorf("opening the data directory %s: %w", dir, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/errors/oserror"
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/store/cache"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/segment"
@@ -176,7 +177,7 @@ func (s *Store) readError(f *file, off int64, err error) error {
 		return errGone
 	case errors.Is(err, segment.ErrGone) || oserror.IsNotExist(err):
 		return s.damage(s.pathOf(f), 0, "the file is missing")
-	case errors.Is(err, syscall.EIO):
+	case syserr.Is(err, syscall.EIO):
 		return s.damage(s.pathOf(f), off, err.Error())
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		return s.damage(s.pathOf(f), off, "the file ends too early")
@@ -189,7 +190,7 @@ func (s *Store) indexError(f *file, x *segment.Index, err error) error {
 	switch {
 	case errors.Is(err, segment.ErrGone) && s.files.get(f.id()) == f:
 		return s.damage(x.Path, 0, "the file is missing")
-	case errors.Is(err, syscall.EIO):
+	case syserr.Is(err, syscall.EIO):
 		return s.damage(x.Path, 0, err.Error())
 	}
 	return s.explain(err)

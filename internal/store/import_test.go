@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
@@ -202,7 +203,7 @@ func TestImportRefuses(t *testing.T) {
 // memory of its size.
 func TestImportKeepsPagesOnDisk(t *testing.T) {
 	const count, size, allowed = 16 << 10, 4 << 10, 16 << 20 // 64 MiB of pages
-	s, err := Open(Options{FS: vfs.Default, Dir: t.TempDir(), WALFileSize: 64 << 10})
+	s, err := Open(Options{FS: osfs.New(), Dir: t.TempDir(), WALFileSize: 64 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}

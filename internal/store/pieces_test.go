@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"errors"
-	"runtime"
 	"sync"
 	"testing"
 
@@ -256,7 +255,7 @@ func TestPieces(t *testing.T) {
 	if !c.rest() || c.rest() || len(c.free) != c.made {
 		t.Errorf("%d pieces of %d are kept without a use", c.made-len(c.free), c.made)
 	}
-	if runtime.GOOS == "linux" && last.buf[0] != 0 {
+	if memoryIsGivenBack && last.buf[0] != 0 {
 		t.Error("the memory was not given back")
 	}
 }

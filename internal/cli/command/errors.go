@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // Exit codes. They are part of the interface: scripts rely on them.
@@ -101,7 +102,7 @@ func Explain(err error) (message, hint string, code int) {
 		return err.Error(), "log in with --user name:password, " + UserEnv + " or a profile", ExitUnreachable
 	case distrusted(err) != "":
 		return err.Error(), distrusted(err), ExitUnreachable
-	case errors.Is(err, kafkaclient.ErrUnreachable) && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)):
+	case errors.Is(err, kafkaclient.ErrUnreachable) && syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE):
 		return err.Error(), resetHint, ExitUnreachable
 	case errors.Is(err, kafkaclient.ErrUnreachable):
 		return err.Error(), "'polylog serve' starts a server; --brokers or " + brokersEnv + " names another one", ExitUnreachable

@@ -1,7 +1,6 @@
 package monitorcmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -11,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/command"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/segment"
@@ -38,7 +39,7 @@ func (a *app) dumpNoun(name, short, args string, dump func(vfs.FS, string, io.Wr
 				if len(paths) > 1 {
 					fmt.Fprintf(a.Out, "== %s\n", path)
 				}
-				if err := dump(vfs.Default, path, a.Out); err != nil {
+				if err := dump(osfs.New(), path, a.Out); err != nil {
 					return dumpHint(path, err)
 				}
 			}
@@ -50,9 +51,9 @@ func (a *app) dumpNoun(name, short, args string, dump func(vfs.FS, string, io.Wr
 // dumpHint adds a hint to an error from reading path.
 func dumpHint(path string, err error) error {
 	switch {
-	case errors.Is(err, syscall.EISDIR):
+	case syserr.Is(err, syscall.EISDIR):
 		return command.Hinted(err, "name the files in it: "+filepath.Join(path, "*"), command.ExitUsage)
-	case errors.Is(err, syscall.EAGAIN): // the folder is locked
+	case syserr.Is(err, syscall.EAGAIN): // the folder is locked
 		return command.Hinted(err, "a server uses the folder: stop it first, or look at a copy", command.ExitFailed)
 	}
 	return err

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // Addresses say where a node listens for other nodes. Empty fields keep their previous
@@ -74,7 +76,7 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 	}
 	if address != "" {
 		l, err := f.env.Listen(ctx, "tcp", address)
-		moved := a.Listen == "" && len(a.Seeds) > 0 && errors.Is(err, syscall.EADDRNOTAVAIL)
+		moved := a.Listen == "" && len(a.Seeds) > 0 && syserr.Is(err, syscall.EADDRNOTAVAIL)
 		if !moved { // moved is true if the machine no longer has the saved address
 			return l, err
 		}
@@ -85,7 +87,7 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 		return nil, err
 	}
 	l, err := f.env.Listen(ctx, "tcp", net.JoinHostPort(host, DefaultPort))
-	if errors.Is(err, syscall.EADDRINUSE) { // several nodes on one machine
+	if syserr.Is(err, syscall.EADDRINUSE) { // several nodes on one machine
 		l, err = f.env.Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	}
 	return l, err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -274,7 +275,7 @@ func (p *Peers) broken(l *link, why error) {
 	if l.queue.class == work {
 		p.changeContact(l.to, func(c *contact) bool {
 			c.session = 0
-			c.refuses.Store(errors.Is(why, syscall.ECONNREFUSED))
+			c.refuses.Store(syserr.Is(why, syscall.ECONNREFUSED))
 			return true
 		})
 	} else {

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package osfs
 
 import (
@@ -50,15 +52,4 @@ func (f direct) SyncData() error { return syscall.Fdatasync(int(f.Fd())) }
 // SyncTo does nothing, and returns false to say that it did not sync the file.
 func (f direct) SyncTo(int64) (bool, error) { return false, nil }
 
-func (f direct) Stat() (vfs.FileInfo, error) {
-	i, err := f.File.Stat()
-	if err != nil {
-		return nil, err
-	}
-	return info{i}, nil
-}
-
-// info is a vfs.FileInfo without a device id.
-type info struct{ os.FileInfo }
-
-func (info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
+func (f direct) Stat() (vfs.FileInfo, error) { return stat(f.File) }

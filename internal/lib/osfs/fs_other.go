@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux || portable
 
 package osfs
 
@@ -11,7 +11,7 @@ import (
 // OpenReadWrite opens or creates a file whose Preallocate reports ENOSYS. Pebble's
 // would silently do nothing.
 func (fs FS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := fs.FS.OpenReadWrite(name, c, opts...)
+	f, err := fs.system.OpenReadWrite(name, c, opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -1,17 +1,18 @@
 package osfs
 
 import (
-	"errors"
 	"os"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // IsFull reports whether an error says that there is no room: the disk is full, or
 // a quota is used up.
 func IsFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT)
 }
 
 // Insist wraps fs so that operations that fail for lack of space are retried while

@@ -15,6 +15,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -126,7 +127,7 @@ func (c *conn) note(doing string, err error) {
 	case err == nil, errors.Is(err, errGone), errors.Is(err, errIdle), errors.Is(err, net.ErrClosed), errors.Is(err, budget.ErrClosed),
 		errors.Is(err, errRefused), errors.Is(err, errAnonymous), errors.Is(err, errExpired), // these are already in the audit log
 		errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE):
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		log.Info("disconnecting a client that is too slow", "client", c.session.client, "while", doing)
 	default:

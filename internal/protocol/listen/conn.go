@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // Conn is a connection of a protocol.
@@ -71,8 +73,7 @@ func (g *Gate[C]) ServeWith(l net.Listener, open func(net.Conn) C) error {
 			_ = nc.Close()
 		case g.stopping() || errors.Is(err, net.ErrClosed):
 			return nil
-		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOBUFS),
-			errors.Is(err, syscall.ENOMEM), errors.Is(err, syscall.ECONNABORTED):
+		case syserr.Is(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED):
 			g.log.Warn("cannot accept connections; retrying", "error", err)
 			time.Sleep(acceptPause)
 		default:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
@@ -148,7 +149,7 @@ func (c *conn) logEnd(doing string, err error) {
 	switch {
 	case err == nil, errors.Is(err, errAborted), errors.Is(err, ErrClosed), errors.Is(err, net.ErrClosed),
 		errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE):
 	case errors.Is(err, os.ErrDeadlineExceeded) && doing == "reading":
 		c.client.log().Info("closing a connection that has gone silent", "client", c.client.address)
 	case errors.Is(err, os.ErrDeadlineExceeded):

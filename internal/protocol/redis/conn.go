@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
@@ -100,7 +101,7 @@ func (c *conn) note(err error) {
 	log := c.session.server.log
 	switch {
 	case err == nil, errors.Is(err, errDraining), errors.Is(err, net.ErrClosed), errors.Is(err, io.EOF), errors.Is(err, budget.ErrClosed),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE):
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		log.Info("disconnecting a client that is too slow", "client", c.session.about.address)
 	default:

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 )
 
 // folder is a bucket in a file system. An object is a file, and its key is its path.
@@ -32,14 +34,15 @@ func openFolder(u *url.URL) (Bucket, error) {
 	if filepath.VolumeName(root[1:]) != "" { // file:///C:/polylog
 		root = root[1:]
 	}
-	return newFolder(vfs.Default, filepath.Clean(root)), nil
+	return newFolder(osfs.Shared(), filepath.Clean(root)), nil
 }
 
 func newFolder(files vfs.FS, root string) *folder {
 	return &folder{fs: files, root: root, calls: make(chan struct{}, maxFolderCalls)}
 }
 
-func (f *folder) path(key string) string { return f.fs.PathJoin(f.root, filepath.FromSlash(key)) }
+// path returns the name of a key's file. PathJoin turns the key's slashes into the system's separators.
+func (f *folder) path(key string) string { return f.fs.PathJoin(f.root, key) }
 
 // call runs fn on its own goroutine, and stops waiting for it when ctx ends: a network file
 // system can hang in a way that nothing interrupts. fn must own the memory that it uses.
@@ -78,7 +81,11 @@ func (f *folder) explain(err error) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if _, rootErr := f.fs.Stat(f.root); rootErr != nil {
+	root, rootErr := f.fs.Stat(f.root)
+	switch {
+	case rootErr == nil && !root.IsDir(): // Windows reports a path through a file as missing
+		return fmt.Errorf("%w: %s is not a folder", ErrUnavailable, f.root)
+	case rootErr != nil:
 		return fmt.Errorf("%w: create or mount the folder %s", ErrNoBucket, f.root)
 	}
 	return ErrNotFound

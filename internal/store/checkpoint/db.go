@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -382,7 +383,7 @@ func (l *logger) Errorf(format string, args ...any) {
 // same reason, these errors fail the database: a disk error, a full disk during Open, and any
 // error during Ingest, which waits for a flush.
 func (l *logger) background(err error) {
-	failing := errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS)
+	failing := syserr.Is(err, syscall.EIO, syscall.EROFS)
 	if failing || l.opening.Load() && osfs.IsFull(err) || l.ingesting.Load() {
 		l.fail(fmt.Errorf("%w: %w", ErrFailed, err))
 	}

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // errChanged reports a file that does not hold the bytes that were written to it.
@@ -141,7 +143,7 @@ func (d *DB) verifyWritten(want writtenFile) error {
 	}
 	sum := crc32.New(castagnoli)
 	_, err = io.CopyN(sum, f, want.size)
-	if err == nil && sum.Sum32() != want.crc || errors.Is(err, syscall.EIO) {
+	if err == nil && sum.Sum32() != want.crc || syserr.Is(err, syscall.EIO) {
 		err = errors.Join(errChanged, err)
 	}
 	return errors.Join(err, f.Close())
@@ -195,7 +197,7 @@ func (d *DB) verifyTable(path string) error {
 	if err == nil {
 		err = errors.Join(r.ValidateBlockChecksums(), r.Close())
 	}
-	if errno, system := errors.AsType[syscall.Errno](err); err != nil && (!system || errno == syscall.EIO) {
+	if errno, system := errors.AsType[syscall.Errno](err); err != nil && (!system || syserr.Is(errno, syscall.EIO)) {
 		return fmt.Errorf("%w: %w", errChanged, err)
 	}
 	return err

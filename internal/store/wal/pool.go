@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // category labels the WAL's writes for the file system's statistics.
@@ -235,11 +236,11 @@ func setLength(fs vfs.FS, h vfs.File, size int64) error {
 func reserveBlocks(h vfs.File, size int64) (able bool, err error) {
 	for {
 		err = h.Preallocate(0, size)
-		if !errors.Is(err, syscall.EINTR) { // EINTR: a signal, e.g. from the Go scheduler
+		if !syserr.Is(err, syscall.EINTR) { // EINTR: a signal, e.g. from the Go scheduler
 			break
 		}
 	}
-	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {
+	if syserr.Is(err, syscall.EOPNOTSUPP, syscall.ENOSYS) {
 		return false, nil
 	}
 	return true, err

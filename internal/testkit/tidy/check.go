@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
+	"go/types"
 	"path"
 	"regexp"
 	"slices"
@@ -41,6 +42,7 @@ func check(pkgs []pkg) []violation {
 			in.names(f)
 			in.noProposals(p.path, f)
 			in.consoleUsesOps(p.path, f)
+			in.systemErrors(p.path, f)
 			in.noInit(f)
 			in.noLeftovers(f)
 		}
@@ -189,6 +191,21 @@ func (in *inspector) lengths(f *file) {
 			in.report(f, n.Pos(), "function %s has %d lines; the limit is %d", name, long, maxFuncLines)
 		}
 		return false // a nested function is shorter than the one just checked
+	})
+}
+
+// systemErrors checks that shipped code does not compare an error with a POSIX constant, which Windows never returns.
+func (in *inspector) systemErrors(pkgPath string, f *file) {
+	if f.test || !shipped(pkgPath) {
+		return
+	}
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		call, ok := n.(*ast.CallExpr)
+		if ok && len(call.Args) == 2 && types.ExprString(call.Fun) == "errors.Is" &&
+			strings.HasPrefix(types.ExprString(call.Args[1]), "syscall.E") {
+			in.report(f, call.Pos(), "errors.Is with a constant of syscall is always false on Windows: use syserr.Is")
+		}
+		return true
 	})
 }
 

@@ -35,7 +35,7 @@ type layer struct {
 
 // layers is the diagram of ARCHITECTURE.md, lowest first.
 var layers = []layer{
-	{folder: "internal/lib", order: []string{"*", "kafkaconfig filterpolicy"}},
+	{folder: "internal/lib", order: []string{"*", "kafkaconfig filterpolicy osfs"}},
 	{folder: "internal/record", order: []string{".", "*"}},
 	{folder: "internal/store", order: []string{"bucket cache mapped", "*", "."}},
 	{folder: "internal/replica", order: []string{"."}},

@@ -240,6 +240,7 @@ var planted = []struct {
 	{"the console imports the broker", "internal/web/console/a.go", doc + "package p\nimport _ \"" + module + "/internal/broker/shard\"", "only through operations"},
 	{"the console takes the broker", "internal/web/console/a.go", doc + "package p\nfunc f() { q.c.node.Broker().Health() }", "only through operations"},
 	{"a test of the console takes the broker", "internal/web/console/a_test.go", doc + "package p\nfunc f() { s.Broker() }", ""},
+	{"a POSIX error", "internal/store/s.go", doc + "package p\nvar full = errors.Is(err, syscall.ENOSPC)", "syserr.Is"},
 	{"init", "internal/store/s.go", doc + "package p\nfunc init() {}", "func init"},
 	{"a method named init", "internal/store/s.go", doc + "package p\ntype T int\nfunc (T) init() {}", ""},
 	{"leftover", "internal/store/s.go", doc + "package p\n// TODO: later", "TODO in a comment"},

@@ -20,6 +20,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/lib/egress"
+	"github.com/polylog-mq/polylog/internal/lib/syserr"
 )
 
 // Source implements source.Source.
@@ -135,7 +136,7 @@ func (s *Source) explain(err error) error {
 	switch {
 	case errors.Is(err, kerr.IllegalSaslState):
 		return fmt.Errorf("the source expects no login at this address: %w", err)
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), syserr.Is(err, syscall.ECONNRESET):
 		return fmt.Errorf("the source closed the connection (if it is running, %s): %w", s.hangUpHint, err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("the source does not answer: %w", err)

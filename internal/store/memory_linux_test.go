@@ -1,0 +1,6 @@
+//go:build !portable
+
+package store
+
+// memoryIsGivenBack says whether memory.rest releases pages to the system.
+const memoryIsGivenBack = true
