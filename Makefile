@@ -84,8 +84,8 @@ help-all: ## also the targets for CI, releases, benchmarks and reports
 
 ##@ Also run by CI
 
-race: ## the packages with goroutines, under the race detector; needs a C compiler
-	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -short -vet=off $(RACED)
+race: ## the packages with goroutines, under the race detector and with eight processors; needs a C compiler
+	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -cpu 8 -short -vet=off $(RACED)
 
 # Fills the build cache for `race`. Go does not cache linked tests, so nothing is linked.
 race-compile:
@@ -255,6 +255,15 @@ fuzz: ## every fuzz target, FUZZTIME seconds all together; ONLY=regexp chooses a
 
 bench-test: ## the tests of the benchmarks' own code
 	cd bench && $(GO) test -vet=off $(PACKAGES)
+
+platforms: ## the README's examples, kill -9 and the store's tests on Windows, on arm64 and with the portable code; ON=windows chooses: needs wine, MinGW and qemu-user
+	test/platforms/run $(or $(ON),windows arm64 portable)
+
+type-check: ## all code and tests of the main module compile for macOS and Windows
+	for system in darwin/arm64 windows/amd64; do GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) list -export -test ./... >/dev/null || exit 1; done
+
+laptop: ## `make test` with the portable code, eight processors, slow syncs, a nearly full disk and stalls: needs root and strace
+	test/platforms/laptop $(PACKAGES)
 
 NODE := $(CURDIR)/bin/kubernetes
 kubernetes: released ## the release's image and chart on a real, contained node, through upgrades and faults: needs root, cgroup v1, micromamba, jq

@@ -178,7 +178,7 @@ func (s *Server) TryRestart() error {
 	s.cmd = s.command(args)
 	// Releases without a schema registry or SQL would refuse the flags, but ignore the variables.
 	s.cmd.Env = append(s.cmd.Environ(), "POLYLOG_REGISTRY_LISTEN="+address("registry"), "POLYLOG_SQL_LISTEN="+address("sql"))
-	s.cmd.Env = append(s.cmd.Env, s.Machine.Env...)
+	s.cmd.Env = slices.Concat(s.cmd.Env, s.processors(), s.Machine.Env)
 	var said tail
 	s.cmd.Stderr = io.MultiWriter(s.log, &said)
 	if s.Machine.LogFile != "" {
@@ -296,7 +296,7 @@ func (s *Server) Stop() time.Duration {
 // TryStop is like Stop, but returns an error instead of failing the test. A process that takes too long is ended,
 // and its log then has its goroutines.
 func (s *Server) TryStop() error {
-	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := s.cmd.Process.Signal(s.stopSignal()); err != nil {
 		return fmt.Errorf("stopping the server: %w", err)
 	}
 	select {

@@ -2,7 +2,13 @@ package harness
 
 import (
 	"cmp"
+	"os"
 	"os/exec"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
 )
 
 // Machine says where and from which binary a server and its commands run. The zero
@@ -26,6 +32,29 @@ func (s *Server) command(args []string) *exec.Cmd {
 	}
 	// ip replaces itself with the command, so signals reach the server.
 	return exec.Command("ip", append([]string{"netns", "exec", s.Machine.Namespace, binary}, args...)...)
+}
+
+// leastProcessors is how many processors a server is told to use. With the two of a small machine,
+// it would have one shard loop, one poller and one flusher, which no user's server has.
+const leastProcessors = 8
+
+// processors returns the variable that gives a server leastProcessors, unless it has as many anyway,
+// the developer has chosen a number, or a benchmark measures it.
+func (s *Server) processors() []string {
+	_, measured := s.t.(*testing.B)
+	if measured || runtime.NumCPU() >= leastProcessors || os.Getenv("GOMAXPROCS") != "" {
+		return nil
+	}
+	return []string{"GOMAXPROCS=" + strconv.Itoa(leastProcessors)}
+}
+
+// stopSignal returns the signal that stops the server cleanly. Wine, which runs a binary for Windows,
+// turns SIGINT into Ctrl-C, and kills the process on SIGTERM.
+func (s *Server) stopSignal() syscall.Signal {
+	if strings.HasSuffix(cmp.Or(s.Machine.Binary, Binary(s.t)), ".exe") {
+		return syscall.SIGINT
+	}
+	return syscall.SIGTERM
 }
 
 // Exited reports whether the process has ended.

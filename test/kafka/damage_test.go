@@ -62,7 +62,7 @@ func TestDamage(t *testing.T) {
 		t.Fatal("it starts")
 	}
 	for _, want := range []string{path, "offset", "restore", "data.dir"} {
-		if !strings.Contains(err.Error(), want) {
+		if said := strings.ReplaceAll(err.Error(), `\`, "/"); !strings.Contains(said, want) { // the server may be one for Windows
 			t.Errorf("no mention of %q in: %v", want, err)
 		}
 	}
