@@ -72,6 +72,8 @@ type Group struct {
 
 	leading
 	handing *handOver
+	// takeoverTerm is the term in which this member campaigns at its leader's request, or 0.
+	takeoverTerm uint64
 	// commitDelay is the value of CommitDelay, in ticks.
 	commitDelay atomic.Int64
 	pause       pause
@@ -343,6 +345,9 @@ func (g *Group) stepRaft(m *raftpb.Message) {
 	}
 	err := g.guard(func() error {
 		err := g.node.Step(m)
+		if m.GetType() == raftpb.MsgTimeoutNow {
+			g.noteOffer()
+		}
 		if errors.Is(err, raft.ErrStepPeerNotFound) || errors.Is(err, raft.ErrProposalDropped) {
 			err = nil
 		}

@@ -84,6 +84,8 @@ type Host struct {
 	disk      diskWatch
 	repairs   *repairer // nil without a real store
 
+	// takeoverFailed is the value of TakeFailedTakeover.
+	takeoverFailed atomic.Bool
 	// The counters that Host.Installed and Host.Fetched return.
 	installed, fetched atomic.Uint64
 	groupsMu           struct {

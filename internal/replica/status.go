@@ -98,6 +98,7 @@ func (g *Group) Members() (voters, learners []record.NodeID) {
 
 // publish updates the status that other goroutines read.
 func (g *Group) publish() {
+	g.judgeTakeover()
 	differs, diverged := g.conflicts()
 	atomicptr.Store(&g.status, &Status{
 		Leader: g.lead, Term: g.term, Ready: g.isReady,

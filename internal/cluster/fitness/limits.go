@@ -40,6 +40,9 @@ const (
 	CommitLimit = 5 * time.Second
 	// If a follower lags, recurringDelays within shedWindow, or as many seconds of them, have the same effect.
 	recurringDelays = 3
+	// So do two failed takeovers within takeoverMemory. Those of several groups count as one unless they are takeoversApart.
+	takeoverMemory = 10 * time.Minute
+	takeoversApart = 3 * time.Second
 	// leftBehindAfter is how long a node may be out of sync within shedWindow before it sheds its clients. It
 	// takes 4 to 5 s of lag to be out of sync.
 	leftBehindAfter = 8 * time.Second

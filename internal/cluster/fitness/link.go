@@ -16,7 +16,9 @@ type link struct {
 	cuts []cut
 	// delays are the periods in which a commit had been pending for delayedAfter.
 	delays periods
-	poor   probation
+	// takeoverFailedAt is when the node last failed to take a group over.
+	takeoverFailedAt time.Time
+	poor             probation
 	// hiccups holds when a cut from each peer last ended by itself within hiccupLimit.
 	hiccups map[record.NodeID]time.Time
 	// lags are the periods in which the node alone has been lagging.
@@ -35,7 +37,8 @@ func (l *link) judge(s *Sample) Verdict {
 	l.delays.note(s.CommitDelay >= delayedAfter, s.At)
 	// A node that has handed its shards over has no commits that could show its poor link, but it still lags.
 	stillPoor := l.poor.lasts(s.At) && s.Facts.Has(Lagging)
-	if l.missesSeveral(s.At) || stillPoor || l.commitsSlowly(s) {
+	failsAgain := l.takeoverFailsAgain(s)
+	if l.missesSeveral(s.At) || failsAgain || stillPoor || l.commitsSlowly(s) {
 		l.poor.note(linked, s.At)
 	}
 	return PartialCut.If(partial) | Unsettled.If(l.missing.longest(s.At) >= partialAfter) |
@@ -52,6 +55,17 @@ func (l *link) commitsSlowly(s *Sample) bool {
 	recurs := l.delays.countSince(since) >= recurringDelays || l.delays.totalSince(since) >= recurringDelays*delayedAfter
 	lags := func(p Peer) bool { return p.Verdict.Has(Lagging) && !p.Verdict.Has(Starting) }
 	return s.CommitDelay >= CommitLimit || recurs && slices.ContainsFunc(s.Peers, lags)
+}
+
+// takeoverFailsAgain reports whether the node keeps losing the groups that are handed to it, as it does if a round trip
+// takes as long as an election. It then has no commit that could show its poor link, and keeps up as a follower.
+func (l *link) takeoverFailsAgain(s *Sample) bool {
+	if !s.FailedTakeover {
+		return false
+	}
+	since := s.At.Sub(l.takeoverFailedAt)
+	l.takeoverFailedAt = s.At
+	return since >= takeoversApart && since <= takeoverMemory
 }
 
 // partlyCut updates the gaps, and reports whether one has lasted too long. A peer that loses packets is missed by one

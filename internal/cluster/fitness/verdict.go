@@ -41,8 +41,8 @@ const (
 	HungDisk
 	// Delayed means that a commit of a shard that the node leads has lately been pending for a second.
 	Delayed
-	// PoorLink means that the node's commits take far longer than the other nodes', or that it keeps missing
-	// different peers.
+	// PoorLink means that the node's commits take far longer than the other nodes', that it keeps missing
+	// different peers, or that it keeps losing the groups that are handed to it.
 	PoorLink
 	// Lagging means that a replica which the node's clients use is not in sync, and LeftBehind that this has
 	// lasted too long while the other nodes keep up.

@@ -31,6 +31,7 @@ func newNode() *node {
 //	.  all is well          x  no majority           d  the other voters are down    s  starting, without a majority
 //	m  a memory alarm       h  the disk hangs        p  the process is paused
 //	l  a replica lags       c  a commit is pending   2, 3  it misses that peer, which others reach
+//	t  it fails to take a group over
 //
 // It returns a character for each second, which is "#" if any of its verdicts had one of the given reasons.
 func (n *node) run(script string, reasons Verdict) string {
@@ -51,6 +52,7 @@ func (n *node) run(script string, reasons Verdict) string {
 func (n *node) sample(c rune) *Sample {
 	s := &Sample{At: n.now, Majority: !strings.ContainsRune("xds", c)}
 	s.Facts = MemoryAlarm.If(c == 'm') | Lagging.If(c == 'l') | Starting.If(c == 's')
+	s.FailedTakeover = c == 't'
 	n.pending += time.Second / 4
 	switch c {
 	case 'h':
@@ -161,6 +163,11 @@ var scripts = []struct {
 		"a follower of a delayed leader is not to blame for its lag", Delayed, sheds,
 		"llllllllllll..",
 		"..............",
+	},
+	{
+		"failed takeovers show a poor link, unless they are one event", 0, PoorLink,
+		"tt.....t...",
+		".......####",
 	},
 	{
 		"repeated gaps to different peers show a poor link", 0, PoorLink,

@@ -141,6 +141,7 @@ func (m *Manager) addPace(sample *fitness.Sample) {
 		}
 	}
 	sample.Facts |= fitness.Lagging.If(lags)
+	sample.FailedTakeover = m.host.TakeFailedTakeover()
 }
 
 // ownFacts returns the reasons that need no history.
