@@ -32,7 +32,7 @@ func (s *Status) NodeAdvice(n *NodeStatus) string {
 	case n.Gateway:
 		return "start it, or remove it with " + retire
 	case lost >= 0:
-		return "start it; if it is permanently lost, begin with " + s.recoverCommand(&s.Shards[lost])
+		return s.orCutOff() + "start it; if it is permanently lost, begin with " + s.recoverCommand(&s.Shards[lost])
 	case n.Retiring:
 		return "it is retired once other nodes have taken over its replicas"
 	case slices.ContainsFunc(s.Nodes, func(o NodeStatus) bool { return o.Replaces == n.ID }):
@@ -58,7 +58,21 @@ func (s *Status) ShardAdvice(shard *ShardStatus) string {
 	if retired := slices.DeleteFunc(slices.Clone(shard.Voters), s.notRetired); 2*len(retired) > len(shard.Voters) {
 		return "continue with " + s.recoverCommand(shard)
 	}
-	return "if the missing nodes are permanently lost, begin with " + s.recoverCommand(shard)
+	return s.orCutOff() + "if the missing nodes are permanently lost, begin with " + s.recoverCommand(shard)
+}
+
+// orCutOff returns the start of advice for a node that reaches no other. It cannot tell their loss from a cut of its own link.
+func (s *Status) orCutOff() string {
+	reachable := 0
+	for i := range s.Nodes {
+		if s.Nodes[i].Reachable() {
+			reachable++
+		}
+	}
+	if reachable > 1 || len(s.Nodes) < member.Replicas {
+		return ""
+	}
+	return "this node may be the one that is cut off, so ask the others first; "
 }
 
 // beingRecovered reports whether a shard waits for a running node to carry out its recovery.

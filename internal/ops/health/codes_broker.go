@@ -51,7 +51,7 @@ var brokerCodes = []Entry{
 	{
 		NotReady, on(Check), "", Critical, risk,
 		"The server is starting, is stopping, has failed, or sheds its clients.",
-		"Wait for the start, or read the server's log.",
+		"Wait if it is starting. Otherwise read its log, and run 'polylog cluster status' at another node.",
 	},
 	{
 		Unknown, on(Check), "", Warning, risk,
