@@ -82,6 +82,7 @@ func TestPercentOfGarbage(t *testing.T) {
 // The GC percentage follows the live heap after each collection.
 func TestPaceOfTheCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each pair of cores may leave more garbage
 	afterCollection(&pacing{percent: 100})
 	percent := func() uint64 {
 		sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}

@@ -120,9 +120,14 @@ func TestMemoryLimits(t *testing.T) {
 			}
 		}
 	}
-	// If the system reports no total, a percentage means no limit, and a size still applies.
+	// Without /proc, the total comes from a system call.
 	nothing := newWatermark(func(string) ([]byte, error) { return nil, os.ErrNotExist }, func() {},
 		nothingCached, slog.New(slog.DiscardHandler))
+	if err := nothing.set("0%"); err != nil || !nothing.now().Low || nothing.total < 100<<20 {
+		t.Errorf("%v, %+v, a total of %d", err, nothing.now(), nothing.total)
+	}
+	// If that fails too, a percentage means no limit, and a size still applies.
+	nothing.total = 0
 	if err := nothing.set("0%"); err != nil || nothing.now().Low || nothing.now().Used == 0 {
 		t.Errorf("%v, %+v", err, nothing.now())
 	}

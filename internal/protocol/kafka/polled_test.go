@@ -149,7 +149,7 @@ func TestALoneClientIsReadByItsOwn(t *testing.T) {
 			t.Fatal("the connection is still open")
 		}
 	}
-	if !c.session.run.KeepsSocket() {
+	if c.session.run.MayLend() {
 		t.Error("it was read by the poller to the end")
 	}
 }

@@ -197,8 +197,23 @@ func (n *node) tryAPI(method, path, body string) (status int, response string) {
 // api is like tryAPI for a request that must succeed.
 func (n *node) api(method, path, body string) string {
 	n.t.Helper()
-	status, response := n.tryAPI(method, path, body)
-	return n.succeeded(method+" "+path, status, response)
+	return n.succeeds(method+" "+path, func() (int, string) { return n.tryAPI(method, path, body) })
+}
+
+// notCarriedOut ends the error of a request that a node has refused for lack of a majority. A test's
+// cluster lacks one for a moment whenever a busy machine has stalled the test, so such a request is repeated.
+const notCarriedOut = "try again, or at another node"
+
+// succeeds sends a request that must succeed, and returns the response.
+func (n *node) succeeds(what string, send func() (status int, response string)) string {
+	n.t.Helper()
+	var status int
+	var response string
+	n.eventually("the cluster is available", func() bool {
+		status, response = send()
+		return status < http.StatusInternalServerError || !strings.Contains(response, notCarriedOut)
+	})
+	return n.succeeded(what, status, response)
 }
 
 // decoded parses the JSON that the API or the command line returned.
@@ -223,8 +238,9 @@ func form(pairs ...string) string {
 // returns the HTML with its entities unescaped.
 func (n *node) page(path string, pairs ...string) string {
 	n.t.Helper()
-	status, page := n.request("http", http.MethodGet, path+"?"+form(pairs...), "", "Accept", "text/html")
-	return n.succeeded(path, status, html.UnescapeString(page))
+	return html.UnescapeString(n.succeeds(path, func() (int, string) {
+		return n.request("http", http.MethodGet, path+"?"+form(pairs...), "", "Accept", "text/html")
+	}))
 }
 
 // trySubmit posts a form of the console, and returns the resulting page as node.page does.
@@ -238,8 +254,7 @@ func (n *node) trySubmit(path string, pairs ...string) (status int, page string)
 // submit is like trySubmit for a form that must succeed.
 func (n *node) submit(path string, pairs ...string) string {
 	n.t.Helper()
-	status, page := n.trySubmit(path, pairs...)
-	return n.succeeded(path, status, page)
+	return n.succeeds(path, func() (int, string) { return n.trySubmit(path, pairs...) })
 }
 
 // tryCLI runs a command line against the node.
@@ -257,7 +272,12 @@ func (n *node) tryCLI(stdin string, args ...string) (stdout, stderr string, code
 // cli runs a command that must succeed, and returns its standard output.
 func (n *node) cli(args ...string) string {
 	n.t.Helper()
-	out, errs, code := n.tryCLI("", args...)
+	var out, errs string
+	var code int
+	n.eventually("the cluster is available", func() bool {
+		out, errs, code = n.tryCLI("", args...)
+		return code == 0 || !strings.Contains(errs, notCarriedOut)
+	})
 	if code != 0 {
 		n.t.Fatalf("polylog %s: exit %d, %s", strings.Join(args, " "), code, errs)
 	}
@@ -268,9 +288,9 @@ func (n *node) cli(args ...string) string {
 // "Kinesis_20131202.CreateStream".
 func (n *node) aws(target, body string) string {
 	n.t.Helper()
-	status, response := n.as("").request("aws", http.MethodPost, "/", body,
-		"X-Amz-Target", target, "Content-Type", "application/x-amz-json-1.0")
-	return n.succeeded(target, status, response)
+	return n.succeeds(target, func() (int, string) {
+		return n.as("").request("aws", http.MethodPost, "/", body, "X-Amz-Target", target, "Content-Type", "application/x-amz-json-1.0")
+	})
 }
 
 func TestFrontEndsAnswer(t *testing.T) {

@@ -196,7 +196,7 @@ func (in *inspector) lengths(f *file) {
 
 // systemErrors checks that shipped code does not compare an error with a POSIX constant, which Windows never returns.
 func (in *inspector) systemErrors(pkgPath string, f *file) {
-	if f.test || !shipped(pkgPath) {
+	if f.test || !shipped(pkgPath) || strings.HasSuffix(f.name, "_linux.go") {
 		return
 	}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
