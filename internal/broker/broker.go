@@ -94,7 +94,7 @@ func Open(opts Options) (*Broker, error) {
 	})
 	b.Metadata, b.metadataHooks = metadata.New(metadata.Options{
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.DataNodes()) }, DefaultPartitions: opts.DefaultPartitions,
-		Started: func() { b.ready.led(incarnationStep) }, Trash: opts.Trash, SpaceWanted: b.spaceWanted,
+		Started: b.started, Trash: opts.Trash, SpaceWanted: b.spaceWanted,
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry
@@ -146,6 +146,12 @@ func (b *Broker) openComponents(groups coordinator.Hooks) func(*shard.Shard) []s
 // that this node leads have applied the entries committed before the start, and the definitions
 // owned by the node's previous incarnation are deleted.
 func (b *Broker) Ready() <-chan struct{} { return b.ready.done }
+
+// started is called once the metadata group has applied this node's new incarnation, and so all earlier definitions.
+func (b *Broker) started() {
+	b.node.DefinitionsLoaded()
+	b.ready.led(incarnationStep)
+}
 
 // leaderChanged is called on the loop of a group whose leader has changed.
 func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeID) {

@@ -47,6 +47,9 @@ func (d *dispatcher) transferDead() {
 	if d.part.Topic() == nil {
 		return // shardQueues.Named resumes once the topic is known
 	}
+	if d.awaitsDefinitions() {
+		return
+	}
 	t := &deadLetterTransfer{
 		d:     d,
 		moves: map[record.ShardID]*move{},
@@ -86,6 +89,20 @@ func (d *dispatcher) transferDead() {
 		return
 	}
 	t.send()
+}
+
+// awaitsDefinitions reports whether the node may still lack the targets of dead letters, or their
+// exchanges and bindings. Transfers then pause until it has them.
+func (d *dispatcher) awaitsDefinitions() bool {
+	node := d.q.all.node
+	if node.HasDefinitions() {
+		return false
+	}
+	if !d.transferring {
+		d.transferring = true
+		node.AfterDefinitions(d.resumeTransfers)
+	}
+	return true
 }
 
 // deadReadFailed arranges another attempt to read the oldest dead letter.

@@ -36,7 +36,7 @@ func (d *dispatcher) drain() {
 		return
 	}
 	d.drainState = DrainRuns
-	if d.Set().DeadLettering() >= maxDeadLetters {
+	if d.Set().DeadLettering() >= maxDeadLetters || d.awaitsDefinitions() {
 		return
 	}
 	d.BeginReceive() // allow several records of one message group

@@ -86,6 +86,7 @@ type Node struct {
 	randMu        sync.Mutex
 	level         featureLevel
 	queries       queries
+	startup       startup
 
 	metadata *Member
 	shards   atomicptr.Pointer[shardSet]

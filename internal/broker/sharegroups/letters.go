@@ -47,7 +47,9 @@ func (h *handle) sendLetters() {
 		handle: h, settings: h.share.Settings(), deaths: slices.Clone(h.share.Set().Deaths(0, shard.MaxLetters)),
 		records: map[record.Offset]*record.Record{}, counted: h.c.state.Accounting(),
 	}
-	h.c.shard.Post(func() { h.c.shard.RunRead(h.part, t.run) }) // not under c.mu
+	h.c.Node.AfterDefinitions(func() { // the dead letters are routed by them
+		h.c.shard.Post(func() { h.c.shard.RunRead(h.part, t.run) }) // not under c.mu
+	})
 }
 
 // source returns the pseudo partition id by which targets deduplicate the share's dead letters.

@@ -281,3 +281,28 @@ func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 		want(t, "kept", strings.Join(n.Values(n.Broker.Metadata.Topic("events").Partitions[i], 0), " "), values)
 	}
 }
+
+// On a machine with several cores, a data shard can recover before the metadata group, whose log
+// has the dead letters' target.
+func TestDeadLettersWaitForTheDefinitions(t *testing.T) {
+	n := Start(t, Options{Loops: 5})
+	expiring := n.CreateQueue("expiring", deadTo("target", func(s *queues.QueueSettings) { s.MessageTTL = 1000 }))
+	n.Host.StartCheckpoint()
+	n.Settle()
+	n.CreateQueue("target")
+	mustPublish(t, n, expiring, "a")
+	n.Settle()
+
+	n = n.Crash(false)
+	n.Clock.Advance(2 * time.Second)
+	for range 100 {
+		for loop := 1; loop < n.Host.Loops(); loop++ { // all but the metadata group's
+			n.Host.Step(loop)
+		}
+		n.Store.Flush()
+		n.Host.StepWork()
+		n.Clock.Advance(10 * time.Millisecond)
+	}
+	n.Advance(time.Second)
+	want(t, "dead letters", history(t, n, n.Queue("", "target")), "a expiring/expired/1/expiring")
+}

@@ -30,6 +30,8 @@ type Options struct {
 	Clock *clock.Virtual
 	// Seed seeds all random sources. Default 1.
 	Seed uint64
+	// Loops is the number of loops that drive the groups. Default 1.
+	Loops int
 	// Store and Broker adjust the options of the store and the broker.
 	Store  func(*store.Options)
 	Broker func(*broker.Options)
@@ -114,7 +116,7 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 	}
 	n.network.nodes = append(n.network.nodes, n)
 	n.Host = replica.New(replica.Options{
-		Node: cmp.Or(o.id, 1), Transport: port{n}, Store: n.Store, Clock: o.Clock, Loops: 1, Logger: o.Logger,
+		Node: cmp.Or(o.id, 1), Transport: port{n}, Store: n.Store, Clock: o.Clock, Loops: max(o.Loops, 1), Logger: o.Logger,
 		Fatal: func(err error) { n.Failed = err },
 	})
 	n.haltAtEnd()
