@@ -179,7 +179,10 @@ func TestCloudsRepeatRequests(t *testing.T) {
 	forEachCloud(t, func(t *testing.T, start func(interceptor) *cloud) {
 		var requests atomic.Int32
 		statuses := []int{http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusRequestTimeout}
-		c := start(func(w http.ResponseWriter, _ *http.Request) bool {
+		c := start(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/token" { // only the first repetition is made however slow the machine is
+				return false
+			}
 			n := int(requests.Add(1))
 			if n%2 == 1 {
 				w.WriteHeader(statuses[n%len(statuses)])

@@ -117,6 +117,8 @@ type process struct {
 	serving bool
 	// replaying holds the host back, as if it took a while to apply the log after the checkpoint.
 	replaying bool
+	// metadataLate holds back the loop of the metadata group after a restart, while the other loops run.
+	metadataLate bool
 	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
 	jobs          *job.Runtime
 	workerStalled time.Duration
@@ -207,7 +209,8 @@ func (p *process) stepLoop() bool {
 		first = p.n.w.disks.IntN(loops)
 	}
 	for i := range loops {
-		if !p.dead && p.host.Step((first+i)%loops) {
+		loop := (first + i) % loops
+		if !p.dead && (loop != 0 || !p.metadataLate) && p.host.Step(loop) {
 			return true
 		}
 	}

@@ -134,7 +134,8 @@ func (p *process) open() error {
 		return err
 	}
 	n.id = 1
-	if meta, ok := p.store.Meta(); ok {
+	meta, restarts := p.store.Meta()
+	if restarts {
 		n.id = meta.Node
 	}
 	p.store.SetCache(o.Cache)
@@ -164,6 +165,10 @@ func (p *process) open() error {
 	p.replaying = o.scales() && p.folder.Starts > 1
 	if p.replaying {
 		p.later(upTo(n.w.disks, 300*time.Millisecond), func() { p.replaying = false })
+	}
+	p.metadataLate = o.Loops > 1 && restarts
+	if p.metadataLate {
+		p.later(upTo(n.w.disks, 300*time.Millisecond), func() { p.metadataLate = false })
 	}
 	n.w.note("node %d starts at level %d, start %d", n.id, p.level, p.folder.Starts)
 	n.w.enlist(n)
