@@ -32,6 +32,9 @@ const proxyTimeout = 5 * time.Second
 // silent reports whether, since the given time, some node was disconnected from n for long
 // enough to revoke n's leases.
 func (n *node) silent(since time.Duration) bool {
+	if n.shedAt > since { // the leaders release its leases, because real clients would have been disconnected
+		return true
+	}
 	lapsed := func(from, to *node) bool {
 		x := n.w.connections[[2]record.NodeID{from.id, to.id}]
 		return x != nil && (x.forgotten > since || x.session == 0 && n.w.clock.Mono()-x.lost >= proxyTimeout)

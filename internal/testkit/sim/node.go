@@ -32,6 +32,7 @@ import (
 // node is a machine: its disk outlives the processes that run on it.
 type node struct {
 	pausedAt, resumed time.Duration // when its latest pause began and ended
+	shedAt            time.Duration // when it was last seen to be unfit to serve
 
 	w  *world
 	id record.NodeID // 0 until the node has joined
@@ -231,6 +232,9 @@ func (n *node) work() {
 	}
 	if !p.dead && p.broker != nil {
 		n.w.roster.observe(n)
+		if !p.members.Fitness().Serves() {
+			n.shedAt = n.w.clock.Mono()
+		}
 		select {
 		case <-p.store.Ready():
 			p.flushLater()
