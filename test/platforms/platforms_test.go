@@ -97,9 +97,6 @@ func TestMemoryAlarm(t *testing.T) {
 func TestRunLeavesNoProcess(t *testing.T) {
 	t.Parallel()
 	inner := cmp.Or(*program, harness.Binary(t))
-	if !strings.HasSuffix(inner, ".exe") {
-		inner = harness.Binary(t) // QEMU does not emulate a process's children
-	}
 	for name, end := range map[string]func(pid int) error{
 		"Ctrl-C": func(pid int) error { return syscall.Kill(-pid, syscall.SIGINT) },
 		"kill":   func(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) },

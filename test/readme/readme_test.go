@@ -9,6 +9,7 @@
 package readme
 
 import (
+	"flag"
 	"io/fs"
 	"os"
 	"path"
@@ -21,6 +22,8 @@ import (
 )
 
 const goExamples = "examples/manual_test.go"
+
+var except = flag.String("except", "", "leave out the examples with this text, which an emulator cannot run")
 
 var repository = os.DirFS("../..")
 
@@ -45,6 +48,9 @@ func TestExamples(t *testing.T) {
 			check(t, err)
 			terminal := newTerminal(t, shared, page)
 			for _, e := range examples {
+				if *except != "" && strings.Contains(e.code, *except) {
+					continue
+				}
 				out, errs, err := terminal.run(e)
 				if err == nil {
 					err = e.compare(out)
