@@ -46,15 +46,19 @@ func (l *link) judge(s *Sample) Verdict {
 }
 
 // commitsSlowly reports whether clients suffer from this node's commits, and from no other node's: one takes
-// CommitLimit, or they keep being delayed while a follower lags.
+// CommitLimit, or they keep being delayed while a follower lags. One delay is enough if the follower lags behind
+// this node alone, since it would otherwise shed its clients for this node's fault.
 func (l *link) commitsSlowly(s *Sample) bool {
-	if !l.delays.open || slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Verdict.Has(Delayed) }) {
+	if slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Verdict.Has(Delayed) }) {
 		return false
 	}
 	since := s.At.Add(-shedWindow)
+	if !l.delays.open {
+		return s.HoldsBack && l.delays.countSince(since) > 0
+	}
 	recurs := l.delays.countSince(since) >= recurringDelays || l.delays.totalSince(since) >= recurringDelays*delayedAfter
 	lags := func(p Peer) bool { return p.Verdict.Has(Lagging) && !p.Verdict.Has(Starting) }
-	return s.CommitDelay >= CommitLimit || recurs && slices.ContainsFunc(s.Peers, lags)
+	return s.CommitDelay >= CommitLimit || s.HoldsBack || recurs && slices.ContainsFunc(s.Peers, lags)
 }
 
 // takeoverFailsAgain reports whether the node keeps losing the groups that are handed to it, as it does if a round trip

@@ -24,6 +24,8 @@ type Sample struct {
 	Stalled, WriteTime time.Duration
 	// CommitDelay is the age of the oldest pending commit among the groups that the node leads.
 	CommitDelay time.Duration
+	// HoldsBack means that a follower lags in a group that the node leads, while it keeps up with all other leaders.
+	HoldsBack bool
 	// FailedTakeover means that, since the last sample, another node has won a group that was handed to this one.
 	FailedTakeover bool
 	// Peers are the other nodes with data that the node hears.

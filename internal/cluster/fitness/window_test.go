@@ -31,7 +31,7 @@ func newNode() *node {
 //	.  all is well          x  no majority           d  the other voters are down    s  starting, without a majority
 //	m  a memory alarm       h  the disk hangs        p  the process is paused
 //	l  a replica lags       c  a commit is pending   2, 3  it misses that peer, which others reach
-//	t  it fails to take a group over
+//	t  it fails to take a group over                 b     a follower lags behind it alone
 //
 // It returns a character for each second, which is "#" if any of its verdicts had one of the given reasons.
 func (n *node) run(script string, reasons Verdict) string {
@@ -52,7 +52,7 @@ func (n *node) run(script string, reasons Verdict) string {
 func (n *node) sample(c rune) *Sample {
 	s := &Sample{At: n.now, Majority: !strings.ContainsRune("xds", c)}
 	s.Facts = MemoryAlarm.If(c == 'm') | Lagging.If(c == 'l') | Starting.If(c == 's')
-	s.FailedTakeover = c == 't'
+	s.FailedTakeover, s.HoldsBack = c == 't', c == 'b'
 	n.pending += time.Second / 4
 	switch c {
 	case 'h':
@@ -168,6 +168,11 @@ var scripts = []struct {
 		"failed takeovers show a poor link, unless they are one event", 0, PoorLink,
 		"tt.....t...",
 		".......####",
+	},
+	{
+		"a follower that lags behind this leader alone shows it after one delay", Lagging, PoorLink,
+		"bb..cc....bb..",
+		"..........####",
 	},
 	{
 		"repeated gaps to different peers show a poor link", 0, PoorLink,

@@ -142,6 +142,38 @@ func (m *Manager) addPace(sample *fitness.Sample) {
 	}
 	sample.Facts |= fitness.Lagging.If(lags)
 	sample.FailedTakeover = m.host.TakeFailedTakeover()
+	sample.HoldsBack = m.holdsBack()
+}
+
+// holdsBack reports whether a follower lags in a group that this node leads, and keeps up with all its other leaders.
+func (m *Manager) holdsBack() bool {
+	behindSelf, followsOthers, behindOthers := map[record.NodeID]bool{}, map[record.NodeID]bool{}, map[record.NodeID]bool{}
+	for _, id := range m.groups() {
+		g := m.host.Group(id)
+		if g == nil {
+			continue
+		}
+		status := g.Status()
+		for _, voter := range status.Voters {
+			switch {
+			case status.Leader == 0 || voter == status.Leader:
+			case status.Leader == m.broker.NodeID():
+				behindSelf[voter] = behindSelf[voter] || m.reports.lags(id, voter)
+			default:
+				followsOthers[voter] = true
+				behindOthers[voter] = behindOthers[voter] || m.reports.lags(id, voter)
+			}
+		}
+	}
+	for follower, behind := range behindSelf {
+		// A follower that is down, starting or short of space lags for reasons of its own.
+		r := m.reports.get(follower)
+		if behind && followsOthers[follower] && !behindOthers[follower] &&
+			r != nil && !r.Verdict.Has(fitness.Starting|fitness.Starved|fitness.StalledDisk|fitness.SlowDisk) {
+			return true
+		}
+	}
+	return false
 }
 
 // ownFacts returns the reasons that need no history.
