@@ -224,11 +224,25 @@ func WriteBuffers(nc net.Conn, buffers *net.Buffers) (n int64, err error) {
 		if c, ok := nc.(*secureConn); ok {
 			n, err = c.writeBuffers(*buffers)
 		} else {
-			n, err = buffers.WriteTo(nc)
+			n, err = writeVectors(nc, buffers)
 		}
 		return err
 	})
 	return n, err
+}
+
+// writeVectors is buffers.WriteTo with at most maxVector buffers for each system call. On Windows, Go would
+// pass any number, and a socket provider may refuse that as too long a message.
+func writeVectors(nc net.Conn, buffers *net.Buffers) (written int64, err error) {
+	const maxVector = 1024
+	for rest := *buffers; len(rest) > 0 && err == nil; {
+		count := min(len(rest), maxVector)
+		*buffers, rest = rest[:count], rest[count:]
+		var n int64
+		n, err = buffers.WriteTo(nc)
+		written += n
+	}
+	return written, err
 }
 
 // CloseWrite sends the closing alert, if the socket has room for it.
