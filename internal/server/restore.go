@@ -134,7 +134,8 @@ func refuseRestore(ctx context.Context, err error, then string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	r := &Refusal{Setting: "restore.from", Err: err, Way: "check the URL and tier.credentials, and the key for that store, such as tier.access-key"}
+	const advice = "check the URL, tier.credentials, and the store's key: tier.access-key, tier.azure-key-file or tier.google-key-file"
+	r := &Refusal{Setting: "restore.from", Err: err, Way: advice}
 	switch {
 	case errors.Is(err, backup.ErrWhichTimeline):
 		r.Setting, r.Way = "restore.timeline", "choose one with --restore-timeline; the newest may be that of a drill"

@@ -177,6 +177,14 @@ func ExplainRefusal(err error) error {
 	return err
 }
 
+// onLoopback returns an address that a client can use for a listener, which may be bound to all addresses.
+func onLoopback(listening string) string {
+	if at, err := netip.ParseAddrPort(listening); err == nil && at.Addr().IsUnspecified() {
+		return fmt.Sprint("127.0.0.1:", at.Port())
+	}
+	return listening
+}
+
 // welcome prints where the server listens, one protocol a line ("kafka
 // 127.0.0.1:9092"; programs read these too), and what a person can try next.
 func (a *app) welcome(s *server.Server, c *config.Config) error {
@@ -188,14 +196,14 @@ func (a *app) welcome(s *server.Server, c *config.Config) error {
 	}
 	kafka := s.Address("kafka", false)
 	if kafka != "" && !c.RequireLogin {
-		own := ""
-		if kafka != command.DefaultBrokers {
-			own = " -b " + kafka
+		local, own := onLoopback(kafka), ""
+		if local != command.DefaultBrokers {
+			own = " -b " + local
 		}
 		fmt.Fprintf(&text, "\nTry, in another terminal:\n"+
 			"  echo hello | kcat -P -b %[1]s -t greetings\n"+
 			"  kcat -C -b %[1]s -t greetings -o beginning\n"+
-			"  %[3]s topic list%[2]s\n", kafka, own, cmp.Or(a.Name, "polylog"))
+			"  %[3]s topic list%[2]s\n", local, own, cmp.Or(a.Name, "polylog"))
 	}
 	text.WriteString(forwarding(kafka, c.Kafka.Advertise, "--kafka-advertise"))
 	text.WriteString(forwarding(s.Address("kafka", true), c.Kafka.TLSAdvertise, "--kafka-tls-advertise"))
