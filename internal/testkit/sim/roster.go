@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/fitness"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/record"
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -270,8 +271,14 @@ const settleTime = 2 * time.Second
 // probationOutlastsRun reports whether the healing phase is nearly over, and a node still waits before it leads again.
 // After many faults that wait is longer than the phase.
 func (w *world) probationOutlastsRun() bool {
-	return w.clock.Mono() >= w.healAt+w.o.Liveness-5*settleTime &&
-		slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.down && n.members.Fitness().Has(fitness.Unsettled) })
+	if w.clock.Mono() < w.healAt+w.o.Liveness-5*settleTime {
+		return false
+	}
+	// Only the other nodes know of a crash loop.
+	waits := func(s membership.NodeStatus) bool { return s.Verdict.Has(fitness.CrashLoop) }
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return !n.down && (n.members.Fitness().Has(fitness.Unsettled) || slices.ContainsFunc(n.members.Status().Nodes, waits))
+	})
 }
 
 // unsettled returns "" once the data shards' leaders are spread evenly and stay where they are.
