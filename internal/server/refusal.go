@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"syscall"
 
 	"github.com/polylog-mq/polylog/internal/lib/syserr"
@@ -32,7 +33,7 @@ func refuseListen(setting, flag, address string, err error) error {
 	switch {
 	case syserr.Is(err, syscall.EADDRINUSE):
 		r.Err, r.Busy = fmt.Errorf("another program listens on %s", address), true
-		r.Way = fmt.Sprintf("give it another address with %s, port 0 for a free one, or switch it off with %s ''", flag, flag)
+		r.Way = fmt.Sprintf("give it another address with %s, port 0 for a free one, or switch it off with %s %s", flag, flag, emptyArgument())
 	case syserr.Is(err, syscall.EACCES):
 		r.Way = fmt.Sprintf("ports below 1024 need privileges; give it another address with %s", flag)
 	case syserr.Is(err, syscall.EADDRNOTAVAIL):
@@ -42,6 +43,14 @@ func refuseListen(setting, flag, address string, err error) error {
 		r.Way = fmt.Sprintf("give it another address with %s", flag)
 	}
 	return r
+}
+
+// emptyArgument returns an empty argument as the system's shell writes it.
+func emptyArgument() string {
+	if runtime.GOOS == "windows" {
+		return `""`
+	}
+	return "''"
 }
 
 // refuseData explains why the data folder could not be opened.

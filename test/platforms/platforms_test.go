@@ -80,6 +80,26 @@ func TestSecondServerIsRefused(t *testing.T) {
 	}
 }
 
+func TestProfilesAndEnvironment(t *testing.T) {
+	t.Parallel()
+	s := harness.StartIn(t, t.TempDir())
+	run := func(args ...string) string {
+		out, errs, code := s.CLIWith([]string{"XDG_CONFIG_HOME=" + filepath.Dir(s.Data())}, "", args...)
+		if code != 0 {
+			t.Fatalf("polylog %v: exit code %d: %s", args, code, errs)
+		}
+		return out
+	}
+	run("profile", "create", "laptop", "--brokers", s.Kafka(), "--http", s.HTTP())
+	for shell, want := range map[string]string{
+		"sh": "export AMQP_URL='amqp:", "powershell": "$env:AMQP_URL='amqp:", "cmd": `set "AMQP_URL=amqp:`,
+	} {
+		if got := run("env", "--profile", "laptop", "--shell", shell); !strings.Contains(got, want) {
+			t.Errorf("the commands for %s lack %q:\n%s", shell, want, got)
+		}
+	}
+}
+
 // A share of the machine's memory must be a limit wherever the server runs.
 func TestMemoryAlarm(t *testing.T) {
 	t.Parallel()
@@ -102,6 +122,7 @@ func TestRunLeavesNoProcess(t *testing.T) {
 		"kill":   func(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			pipe, output, err := os.Pipe()
 			check(t, err)
 			defer pipe.Close()

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -37,20 +38,24 @@ type ProfileFile struct {
 	path string // "" if the user has no home folder
 }
 
+// Home returns the user's home folder, or "". Windows names it in USERPROFILE.
+func (a *Invocation) Home() string { return a.Getenv("HOME", a.Getenv("USERPROFILE", "")) }
+
 // LoadProfiles reads the user's profiles. A missing file holds none. A file that other users may
 // access is refused, because it holds passwords.
 func (a *Invocation) LoadProfiles() (*ProfileFile, error) {
 	file := &ProfileFile{}
 	if dir := a.Getenv("XDG_CONFIG_HOME", ""); dir != "" {
 		file.path = filepath.Join(dir, "polylog", "profiles.yaml")
-	} else if home := a.Getenv("HOME", ""); home != "" {
+	} else if home := a.Home(); home != "" {
 		file.path = filepath.Join(home, ".config", "polylog", "profiles.yaml")
 	}
 	info, err := os.Stat(file.path)
 	if err != nil { // includes an inaccessible home folder, common for services and containers
 		return file, nil //nolint:nilerr // there are no profiles
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	// Windows has no such bits. There, the file inherits the access rules of the user's own folder.
+	if info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows" {
 		return nil, HintedError{
 			fmt.Errorf("other users can access %s, which may hold passwords", file.path),
 			"run: chmod 600 " + file.path,

@@ -27,7 +27,7 @@ func (a *app) loadSQLHistory() *sqlHistory {
 	h := &sqlHistory{}
 	if dir := a.Getenv("XDG_STATE_HOME", ""); dir != "" {
 		h.path = filepath.Join(dir, "polylog", "sql-history")
-	} else if home := a.Getenv("HOME", ""); home != "" {
+	} else if home := a.Home(); home != "" {
 		h.path = filepath.Join(home, ".local", "state", "polylog", "sql-history")
 	}
 	h.entries = h.stored()

@@ -21,13 +21,18 @@ type variable struct {
 
 func (a *app) envCommand() *cobra.Command {
 	var c command.APIClient
+	var shell string
 	cmd := &cobra.Command{
 		Use: "env", Short: "Print the environment variables with which clients find the server", Args: command.Args(0, 0),
 		Long: "Print shell commands that set the environment variables with which clients find the server at --http.\n\n" +
 			"The AWS credentials are placeholders: any are accepted from this machine. Version 1 of the AWS command line does not read\n" +
 			"AWS_ENDPOINT_URL_SQS; give it --endpoint-url.",
-		Example: "  eval \"$(polylog env)\"",
+		Example: "  eval \"$(polylog env)\"\n  polylog env --shell powershell | Invoke-Expression",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			assignment, ok := assignments[shell]
+			if !ok {
+				return command.Usage(fmt.Errorf("--shell is sh, powershell or cmd, not %q", shell), cmd.CommandPath())
+			}
 			var node struct{ Listeners map[string]string }
 			if err := c.Ask(cmd.Context(), "GET", "/v1/node", nil, &node); err != nil {
 				return err
@@ -39,7 +44,7 @@ func (a *app) envCommand() *cobra.Command {
 			all := variables(node.Listeners, host)
 			return a.Show(all, func(w io.Writer, _ bool) error {
 				for _, v := range all {
-					if _, err := fmt.Fprintf(w, "export %s='%s'\n", v.Name, v.Value); err != nil {
+					if _, err := fmt.Fprintf(w, assignment, v.Name, v.Value); err != nil {
 						return err
 					}
 				}
@@ -47,8 +52,12 @@ func (a *app) envCommand() *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().StringVar(&shell, "shell", "sh", "the shell that will run the commands: sh, powershell or cmd")
 	return a.FormatFlag(a.APIFlags(cmd, &c))
 }
+
+// assignments has each shell's command that sets a variable, as a format of its name and value.
+var assignments = map[string]string{"sh": "export %s='%s'\n", "powershell": "$env:%s='%s'\n", "cmd": "set \"%s=%s\"\n"}
 
 // variables returns the environment for a server with the given listeners, keyed by protocol.
 // host replaces a wildcard address.

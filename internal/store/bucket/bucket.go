@@ -84,6 +84,9 @@ func Open(rawURL string, a Access) (Bucket, error) { return open(rawURL, a, nil)
 // open sends all requests through transport, also those for credentials. If transport is nil, it uses a default.
 func open(rawURL string, a Access, transport http.RoundTripper) (Bucket, error) {
 	u, err := url.Parse(rawURL)
+	if err != nil && strings.HasPrefix(rawURL, "file:") || err == nil && len(u.Scheme) == 1 { // such a scheme is a drive's letter
+		return nil, errFolderURL
+	}
 	if err != nil { // the message would repeat the URL, which may contain a secret
 		return nil, fmt.Errorf("%w: the URL cannot be parsed: %w", ErrInvalid, errors.Unwrap(err))
 	}

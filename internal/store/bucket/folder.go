@@ -26,9 +26,12 @@ type folder struct {
 	calls chan struct{}
 }
 
+var errFolderURL = fmt.Errorf(
+	"%w: a folder's URL is file:// followed by an absolute path, such as file:///mnt/polylog, or file:///C:/polylog on Windows", ErrInvalid)
+
 func openFolder(u *url.URL) (Bucket, error) {
 	if u.Host != "" || u.RawQuery != "" || u.Fragment != "" || !path.IsAbs(u.Path) {
-		return nil, fmt.Errorf("%w: a folder's URL is file:// followed by an absolute path, such as file:///mnt/polylog", ErrInvalid)
+		return nil, errFolderURL
 	}
 	root := filepath.FromSlash(u.Path)
 	if filepath.VolumeName(root[1:]) != "" { // file:///C:/polylog
