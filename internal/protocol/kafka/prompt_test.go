@@ -104,10 +104,15 @@ func (r *rig) narrowed() net.Conn {
 func smallWindow(_, _ string, raw syscall.RawConn) error {
 	var inner error
 	err := raw.Control(func(fd uintptr) {
-		inner = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, narrowBuffer)
+		inner = setSocketOption(syscall.SetsockoptInt, fd, syscall.SO_RCVBUF, narrowBuffer)
 	})
 	if err != nil {
 		return err
 	}
 	return inner
+}
+
+// setSocketOption converts the descriptor to the type that set takes, which is another on Windows.
+func setSocketOption[FD ~int | ~uintptr](set func(fd FD, level, option, value int) error, fd uintptr, option, value int) error {
+	return set(FD(fd), syscall.SOL_SOCKET, option, value)
 }

@@ -2,12 +2,12 @@ package rabbit_test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/testkit/cputime"
 )
 
 // BenchmarkPublishInTurn publishes to queues round-robin, with confirms, in bursts as large as
@@ -31,10 +31,7 @@ func BenchmarkPublishInTurn(b *testing.B) {
 				burst = append(burst, message0(1, m, field.Properties{}, "twelve bytes")...)
 				n++
 			}
-			var before, after syscall.Rusage
-			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &before); err != nil {
-				b.Fatal(err)
-			}
+			before := cputime.Used()
 			b.ResetTimer()
 			published := 0
 			for ; published < b.N; published += n {
@@ -46,10 +43,7 @@ func BenchmarkPublishInTurn(b *testing.B) {
 			}
 			p.s.AwaitPending()
 			b.StopTimer()
-			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &after); err != nil {
-				b.Fatal(err)
-			}
-			cpu := after.Utime.Nano() - before.Utime.Nano() + after.Stime.Nano() - before.Stime.Nano()
+			cpu := cputime.Used() - before
 			b.ReportMetric(float64(cpu)/float64(published), "cpu-ns/msg")
 			b.ReportMetric(0, "ns/op")
 		})

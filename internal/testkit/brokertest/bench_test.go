@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -15,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/cputime"
 )
 
 // live opens a broker that runs on its own goroutines, as in a real server.
@@ -52,14 +51,6 @@ func live(tb testing.TB, fs vfs.FS, dir string) *broker.Broker {
 	return br
 }
 
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 // BenchmarkAppend simulates connections that append to 12 partitions, with one append in flight
 // (window 1) or several. The figures to watch are cpu-µs/op, the CPU cost of an append, and the
 // rate on a real disk (chosen by TMPDIR).
@@ -87,7 +78,7 @@ func benchAppend(b *testing.B, br *broker.Broker, conns, window, bytes int) {
 	b.SetBytes(int64(len(batch)))
 	b.ReportAllocs()
 	b.ResetTimer()
-	cpu := cpuTime()
+	cpu := cputime.Used()
 	var wg sync.WaitGroup
 	for conn := range conns {
 		wg.Go(func() {
@@ -110,6 +101,6 @@ func benchAppend(b *testing.B, br *broker.Broker, conns, window, bytes int) {
 	}
 	wg.Wait()
 	n := float64(per * conns)
-	b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/n, "cpu-µs/op")
+	b.ReportMetric(float64((cputime.Used()-cpu).Microseconds())/n, "cpu-µs/op")
 	b.ReportMetric(n/b.Elapsed().Seconds(), "appends/s")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/cputime"
 )
 
 // TestQueueCurves prints how a queue's cost depends on its backlog. It runs only if
@@ -150,7 +151,7 @@ func (c *curve) measure(what string) {
 	var ids []queues.LeaseID
 	got := 0
 	for range bursts {
-		start := cpuTime()
+		start := cputime.Used()
 		for i := range burst {
 			q := c.queues[i*7919%len(c.queues)]
 			c.n.Queues.Publish(&queues.Publish{
@@ -161,8 +162,8 @@ func (c *curve) measure(what string) {
 			})
 		}
 		c.n.Settle()
-		publishing += cpuTime() - start
-		start = cpuTime()
+		publishing += cputime.Used() - start
+		start = cputime.Used()
 		for i := range burst {
 			q := c.queues[i*7919%len(c.queues)]
 			if consumers[q] != nil {
@@ -186,7 +187,7 @@ func (c *curve) measure(what string) {
 		c.n.Broker.Queues.Settle(s, queues.Accept, ids, nil)
 		ids = ids[:0]
 		c.n.Settle()
-		consuming += cpuTime() - start
+		consuming += cputime.Used() - start
 	}
 	c.t.Logf("%-34s %9d ns %11d ns %9.1f MB", what, publishing.Nanoseconds()/(bursts*burst),
 		consuming.Nanoseconds()/int64(max(got, 1)), float64(int64(held)-int64(c.before))/1e6)

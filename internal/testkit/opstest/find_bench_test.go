@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/cli"
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -15,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/testkit/cputime"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -49,11 +48,11 @@ func BenchmarkFind(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.SetBytes(total)
-			before := cpuTime(b)
+			before := cputime.Used()
 			for b.Loop() {
 				searchToTheEnd(b, o, int64(total/size))
 			}
-			b.ReportMetric(float64(b.N)*total/1e6/(cpuTime(b)-before).Seconds(), "MB/cpu-s")
+			b.ReportMetric(float64(b.N)*total/1e6/(cputime.Used()-before).Seconds(), "MB/cpu-s")
 		})
 	}
 }
@@ -73,12 +72,4 @@ func searchToTheEnd(b *testing.B, o *ops.Operator, records int64) {
 		}
 		return
 	}
-}
-
-func cpuTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -7,11 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/testkit/cputime"
 )
 
 // Campaign says how each seed of a series is run.
@@ -77,7 +77,7 @@ func Sizes(nodes int) []int {
 
 // Run runs one seed with each size of cluster.
 func (c Campaign) Run(seed uint64) (s Summary) {
-	cpu := cpuTime()
+	cpu := cputime.Used()
 	for _, nodes := range Sizes(c.Nodes) {
 		o := c.Derive(seed, nodes)
 		if (c.Clusters || o.Lasting > 0 && c.Nodes == 0) && nodes == 1 && !o.Grows { // a single node has no minority to keep sick
@@ -92,7 +92,7 @@ func (c Campaign) Run(seed uint64) (s Summary) {
 		}
 		s.Add(summarize(o, r, c.Out))
 	}
-	s.CPU = cpuTime() - cpu
+	s.CPU = cputime.Used() - cpu
 	return s
 }
 
@@ -124,15 +124,6 @@ func summarize(o Options, r Result, out io.Writer) Summary {
 		s.Counted = 1
 	}
 	return s
-}
-
-// cpuTime is the processor time that this process has taken.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // String returns a human-readable summary.
