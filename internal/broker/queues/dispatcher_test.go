@@ -132,6 +132,7 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 		LeaderChanged: func(record.ShardID, bool, record.NodeID) {},
 		Opens:         func(record.ShardID) (bool, bool) { return true, true },
 	})
+	n.DefinitionsLoaded()
 	f.queues, _ = New(n, noLinks{}, 0, nil)
 	n.Components = func(s *shard.Shard) []shard.Component {
 		if s.ID() != 1 {
