@@ -34,6 +34,7 @@ func testIsolation(t *testing.T, first, second *broker.Broker) {
 	address, _ := serveOver(t, first, x)
 	otherAddress, _ := serveOver(t, second, second)
 	c, other := dial(t, address), dial(t, otherAddress)
+	other.do("EXISTS", "k") // a server that is still starting would wait for the first transaction to end
 	waits := func() bool {
 		_, atFirst := first.KeyLocks.Count()
 		_, atSecond := second.KeyLocks.Count()
