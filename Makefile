@@ -84,8 +84,8 @@ help-all: ## also the targets for CI, releases, benchmarks and reports
 
 ##@ Also run by CI
 
-race: ## the packages with goroutines, under the race detector; needs a C compiler
-	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -short -vet=off $(RACED)
+race: ## the packages with goroutines, under the race detector, with eight processors; needs a C compiler
+	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -cpu 8 -short -vet=off $(RACED)
 
 # Fills the build cache for `race`. Go does not cache linked tests, so nothing is linked.
 race-compile:

@@ -61,8 +61,8 @@ func TestLife(t *testing.T) {
 
 		began := time.Now()
 		s.Stop()
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("stopping took %s with an idle client", took)
+		if took := time.Since(began); took >= stopTime {
+			t.Errorf("an idle client has held the stop up until its deadline, for %s", took)
 		}
 		if s.State() != ops.Stopping {
 			t.Errorf("a stopped server is %v", s.State())

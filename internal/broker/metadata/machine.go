@@ -328,13 +328,16 @@ func (m *machine) LeaderChanged(self bool, leader record.NodeID, term record.Ter
 	}
 	m.sending = map[record.ShardID]bool{}
 	m.sendAll()
+	var interrupted []*topic.Topic
 	if self && alone {
-		for _, t := range m.catalog.Unsettled() { // it may have been acknowledged before the restart
-			m.publishLive(t)
-		}
+		interrupted = m.catalog.Unsettled()
+	}
+	for _, t := range interrupted { // it may have been acknowledged before the restart
+		m.publishLive(t)
 	}
 	if self {
-		m.registerIncarnation()
+		// The node is ready once it has its incarnation, and no client must see a topic that its shards lack.
+		m.whenAllSettled(interrupted, func(error) { m.registerIncarnation() })
 		m.startPolicyPass(nil)
 	} else if leader != 0 {
 		m.registerIncarnation()
