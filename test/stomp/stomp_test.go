@@ -135,6 +135,18 @@ func TestLogins(t *testing.T) {
 	}
 }
 
+func TestMQTTRefusesTextMessages(t *testing.T) {
+	s := harness.Start(t, harness.WithMQTT)
+	//nolint:bodyclose // the library closes it
+	device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
+	check(t, err)
+	defer device.CloseNow()
+	check(t, device.Write(t.Context(), websocket.MessageText, []byte("\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04pump")))
+	if _, answer, err := device.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusUnsupportedData {
+		t.Errorf("the answer is %q, %v", answer, err)
+	}
+}
+
 func TestOperatorsSeeEachProtocol(t *testing.T) {
 	s := harness.Start(t, harness.WithSTOMP, harness.WithMQTT)
 	c := dialWeb(t, "ws://"+s.Address("stomp-ws"), "", "", nil)

@@ -25,7 +25,8 @@ type WebSocket struct {
 	// Subprotocols are in the order of preference. A client need not ask for any.
 	Subprotocols []string
 	// FrameLength returns the length of the first frame in the protocol's output. Each frame is sent as one
-	// message: text if it is UTF-8, otherwise binary. If it is nil, the output is a stream of binary messages.
+	// message: text if it is UTF-8, otherwise binary. If it is nil, the protocol is a stream of binary messages
+	// in both directions, and a text message ends the connection.
 	FrameLength func(output []byte) int
 	// LocalHosts are passed to Caller.
 	LocalHosts []string

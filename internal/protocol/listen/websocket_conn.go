@@ -3,12 +3,14 @@ package listen
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"iter"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -31,15 +33,17 @@ type WebSocketConn struct {
 	ws          *websocket.Conn
 	input       *bufio.Reader // the library's
 	below       belowWebSocket
+	frameLength func([]byte) int // see WebSocket.FrameLength
+	// closeStatus is the websocket.StatusCode that CloseWrite sends. The reader changes it if the input is invalid.
+	closeStatus atomic.Uint32
 
 	reading sync.Mutex           // guards the coroutine
 	resume  func() (error, bool) // nil before the first Read
 	stop    func()
 
 	// These belong to the writer. message is partly written, and lacks unsent bytes.
-	frameLength func([]byte) int
-	message     io.WriteCloser
-	unsent      int
+	message io.WriteCloser
+	unsent  int
 }
 
 // belowWebSocket is the connection that the library uses.
@@ -59,7 +63,9 @@ type belowWebSocket struct {
 }
 
 func newWebSocketConn(nc net.Conn, frameLength func([]byte) int) *WebSocketConn {
-	return &WebSocketConn{Conn: nc, frameLength: frameLength, below: belowWebSocket{Conn: nc, socket: NewSocket(nc)}}
+	c := &WebSocketConn{Conn: nc, frameLength: frameLength, below: belowWebSocket{Conn: nc, socket: NewSocket(nc)}}
+	c.closeStatus.Store(uint32(websocket.StatusNormalClosure))
+	return c
 }
 
 // NetConn returns the wrapped connection.
@@ -93,19 +99,38 @@ func (c *WebSocketConn) decode(suspend func(error) bool) {
 	if websocket.CloseStatus(err) >= 0 {
 		err = io.EOF
 	}
+	c.closeStatus.Store(uint32(closeStatusOf(err)))
 	if !errors.Is(err, net.ErrClosed) && c.below.handOver() {
 		suspend(err)
 	}
 }
 
+var errTextMessage = errors.New("the client has sent a text WebSocket message, but this protocol needs binary messages")
+
+// closeStatusOf returns the status for the error that has ended the input. The library's errors have no
+// types, so any error but the end of the input counts as a violation of RFC 6455. After an error of the
+// socket, no status reaches the client.
+func closeStatusOf(err error) websocket.StatusCode {
+	switch {
+	case errors.Is(err, errTextMessage):
+		return websocket.StatusUnsupportedData
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):
+		return websocket.StatusNormalClosure
+	}
+	return websocket.StatusProtocolError
+}
+
 func (c *WebSocketConn) decodeMessage(piece []byte) error {
 	// The library closes the socket at a close frame, so the protocol first gets what came before.
-	if next, _ := c.input.Peek(min(1, c.input.Buffered())); len(next) > 0 && next[0] == closeFrame[0] && !c.below.handOver() {
+	if next, _ := c.input.Peek(min(1, c.input.Buffered())); len(next) > 0 && next[0] == closeFrameStart && !c.below.handOver() {
 		return net.ErrClosed
 	}
-	_, message, err := c.ws.Reader(context.Background())
+	kind, message, err := c.ws.Reader(context.Background())
 	if err != nil {
 		return err
+	}
+	if kind == websocket.MessageText && c.frameLength == nil {
+		return errTextMessage
 	}
 	for below := &c.below; ; {
 		n, err := message.Read(piece)
@@ -245,14 +270,16 @@ func (c *WebSocketConn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// closeFrame has the status 1000, "normal closure". The library cannot send it without taking over the reading.
-const closeFrame = "\x88\x02\x03\xe8"
+// closeFrameStart is the first byte of a close frame: the flag FIN and the opcode 8.
+const closeFrameStart = 0x88
 
 // CloseWrite sends a close frame, after the last write. Read returns io.EOF at the client's answer.
+// The library cannot send that frame without taking over the reading.
 func (c *WebSocketConn) CloseWrite() error {
+	frame := binary.BigEndian.AppendUint16([]byte{closeFrameStart, 2}, uint16(c.closeStatus.Load()))
 	c.below.writing.Lock()
 	defer c.below.writing.Unlock()
-	err := c.below.sendLocked(time.Now().Add(controlTime), []byte(closeFrame))
+	err := c.below.sendLocked(time.Now().Add(controlTime), frame)
 	c.below.closed = true
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
@@ -29,6 +30,12 @@ func (lentConn) Abort()     {}
 
 // serveWebSocket serves one client at a time, of a protocol whose frames end with NUL.
 func serveWebSocket(t *testing.T) (address string, accepted <-chan *WebSocketConn) {
+	return serveWebSocketOf(t, nulFrameLength)
+}
+
+func nulFrameLength(b []byte) int { return bytes.IndexByte(b, 0) + 1 }
+
+func serveWebSocketOf(t *testing.T, frameLength func([]byte) int) (address string, accepted <-chan *WebSocketConn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +48,7 @@ func serveWebSocket(t *testing.T) (address string, accepted <-chan *WebSocketCon
 	})
 	w := WebSocket{
 		Paths: []string{"/ws"}, Subprotocols: []string{"test"}, LocalHosts: []string{"dev"}, Screen: mismatch.NewScreen(mismatch.WebSocket, log),
-		FrameLength: func(b []byte) int { return bytes.IndexByte(b, 0) + 1 },
+		FrameLength: frameLength,
 	}
 	go g.Serve(w.Listener(l))
 	t.Cleanup(func() { l.Close(); g.Shutdown(t.Context()) })
@@ -123,6 +130,38 @@ func TestWebSocketReadsResumeAfterDeadlines(t *testing.T) {
 	}
 	if answers, _ := io.ReadAll(nc); string(answers) != "\x8a\x01p\x88\x00" {
 		t.Errorf("the answers are %q", answers)
+	}
+}
+
+// The protocol gets the input before an invalid frame and none after it, and the client learns why it is closed.
+func TestWebSocketCloseStatus(t *testing.T) {
+	const mask = "\x00\x00\x00\x00"
+	const first, text = "\x82\x81" + mask + "a", "\x81\x81" + mask + "b"
+	for _, c := range []struct {
+		name        string
+		frameLength func([]byte) int
+		input, read string
+		status      websocket.StatusCode
+	}{
+		{"unmasked message", nulFrameLength, "\x82\x01b", "a", websocket.StatusProtocolError},
+		{"unmasked ping", nil, "\x89\x00", "a", websocket.StatusProtocolError},
+		{"unmasked fragment", nil, "\x02\x80" + mask + "\x80\x01b", "a", websocket.StatusProtocolError},
+		{"text in a binary protocol", nil, text, "a", websocket.StatusUnsupportedData},
+		{"text in a text protocol", nulFrameLength, text, "aba", websocket.StatusNormalClosure},
+	} {
+		address, accepted := serveWebSocketOf(t, c.frameLength)
+		nc, _ := requestUpgrade(t, address, "/ws", "Host: localhost")
+		io.WriteString(nc, first+c.input+first)
+		nc.(*net.TCPConn).CloseWrite()
+		server := <-accepted
+		read, _ := io.ReadAll(server)
+		server.CloseWrite()
+		var frame [4]byte
+		_, err := io.ReadFull(nc, frame[:])
+		status := websocket.StatusCode(binary.BigEndian.Uint16(frame[2:]))
+		if err != nil || string(read) != c.read || frame[0] != 0x88 || status != c.status {
+			t.Errorf("%s: the protocol read %q, and the client %q (%v), %v", c.name, read, frame, status, err)
+		}
 	}
 }
 
