@@ -13,7 +13,8 @@ import (
 // frameError is the content of an ERROR frame. The messages are RabbitMQ's, since clients compare them.
 type frameError struct {
 	message, detail string
-	fatal           bool // it ends the connection
+	fatal           bool   // it ends the connection
+	subscription    []byte // the id of the subscription that has failed, or nil
 }
 
 func (e *frameError) Error() string { return e.message + ": " + e.detail }
@@ -24,7 +25,7 @@ func invalid(message, format string, args ...any) *frameError {
 }
 
 func fatal(message, format string, args ...any) *frameError {
-	return &frameError{message, fmt.Sprintf(format, args...), true}
+	return &frameError{message: message, detail: fmt.Sprintf(format, args...), fatal: true}
 }
 
 func malformed(format string, args ...any) error { return fatal("Malformed frame", format, args...) }
@@ -45,12 +46,15 @@ func errorOf(err error) *frameError {
 	return fatal(strings.ToLower(code), "%s", text)
 }
 
-// sendError sends an ERROR. The header says what it is about, unless its value is nil.
-func (c *connection) sendError(e *frameError, name string, value []byte) {
+// sendError sends an ERROR. receipt is that of the frame that has failed, or nil.
+func (c *connection) sendError(e *frameError, receipt []byte) {
 	c.Send(func(b []byte) []byte {
 		b = append(appendHeader(append(b, "ERROR\n"...), "message", e.message), "content-type:text/plain\nversion:"+versions+"\n"...)
-		if value != nil {
-			b = appendHeader(b, name, value)
+		if receipt != nil {
+			b = appendHeader(b, "receipt-id", receipt)
+		}
+		if e.subscription != nil {
+			b = appendHeader(b, "subscription", e.subscription)
 		}
 		return appendBody(b, e.detail)
 	})
@@ -60,7 +64,7 @@ func (c *connection) sendError(e *frameError, name string, value []byte) {
 func (c *connection) refuse(command string, receipt []byte, err error) {
 	e := errorOf(err)
 	if c.Phase() == rabbit.Running && c.catchUp() == nil && !e.fatal {
-		c.sendError(e, "receipt-id", receipt)
+		c.sendError(e, receipt)
 		return
 	}
 	c.close(command, receipt, err)
@@ -82,7 +86,7 @@ func (c *connection) close(operation string, receipt []byte, err error) {
 }
 
 func (c *connection) sendLastError(e *frameError, receipt []byte) {
-	c.sendError(e, "receipt-id", receipt)
+	c.sendError(e, receipt)
 	c.Post(func() {}) // wakes the reader, so that Feed ends the connection
 }
 

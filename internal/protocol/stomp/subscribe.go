@@ -3,11 +3,9 @@ package stomp
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/declare"
@@ -211,20 +209,17 @@ func (c *connection) remove(s *subscription) {
 	s.ch.close()
 }
 
-// Cancelled implements rabbit.ChannelProtocol.
+// Cancelled implements rabbit.ChannelProtocol. It ends the connection, because clients subscribe
+// again only when they reconnect.
 func (ch *channel) Cancelled(_ *rabbit.Subscription, reason error) {
 	c, s := ch.conn, ch.subscription
 	c.Post(func() {
 		if ch.Released() {
 			return
 		}
-		e := invalid("Server cancelled subscription", "queue '%s' delivers no more messages: %v", s.queue, reason)
-		if !errors.Is(reason, broker.ErrUnknownQueue) { // clients subscribe again only when they reconnect
-			c.close("MESSAGE", nil, e)
-			return
-		}
-		c.remove(s)
-		c.sendError(e, "subscription", s.id)
+		e := fatal("Server cancelled subscription", "queue '%s' delivers no more messages: %v", s.queue, reason)
+		e.subscription = s.id
+		c.close("MESSAGE", nil, e)
 	})
 }
 
