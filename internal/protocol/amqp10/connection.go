@@ -24,7 +24,7 @@ type Options struct {
 
 // Speak returns the protocol for a connection whose input starts with a header of AMQP 1.0.
 func (o *Options) Speak(client *rabbit.Client) rabbit.Protocol {
-	return &connection{Client: client, opts: o, sessions: map[uint16]*session{}, frameLimit: handshakeFrame}
+	return &connection{Client: client, opts: o, sessions: map[uint16]*session{}, byQueue: publishersByQueue{}, frameLimit: handshakeFrame}
 }
 
 // connection is the state of a connection.
@@ -42,6 +42,7 @@ type connection struct {
 	container  string
 
 	sessions map[uint16]*session
+	byQueue  publishersByQueue
 	// numbered is the highest number that a link has had, and freeNumbers are those without a link.
 	numbered    uint16
 	freeNumbers []uint16

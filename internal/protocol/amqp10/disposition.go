@@ -2,7 +2,6 @@ package amqp10
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -26,14 +25,29 @@ type delivery struct {
 	annotations string // from earlier modified outcomes
 }
 
+// linkDeliveries finds one link's entries in its session's unsettled, whose lock guards it.
+type linkDeliveries struct {
+	count int
+	// ids has the id of each entry. Settled ids stay until they are the majority, so that settling
+	// needs no search.
+	ids []uint32
+}
+
 func (u *unsettled) add(id uint32, d delivery) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.byID == nil {
 		u.byID = map[uint32]delivery{}
 	}
+	own := &d.to.unsettled
+	if own.count == 0 {
+		own.ids = own.ids[:0]
+	} else if len(own.ids) > 2*own.count {
+		own.ids = slices.DeleteFunc(own.ids, func(id uint32) bool { return u.byID[id].to != d.to })
+	}
 	u.byID[id] = d
-	d.to.unsettled++
+	own.ids = append(own.ids, id)
+	own.count++
 }
 
 // take removes the deliveries with the ids from first to first+span, which may wrap around. They are
@@ -46,7 +60,7 @@ func (u *unsettled) take(first, span uint32) []delivery {
 	remove := func(id uint32) {
 		if d, ok := u.byID[id]; ok {
 			delete(u.byID, id)
-			d.to.unsettled--
+			d.to.unsettled.count--
 			u.taken = append(u.taken, d)
 		}
 	}
@@ -69,9 +83,12 @@ func (u *unsettled) take(first, span uint32) []delivery {
 func (u *unsettled) drop(c *consumer) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if c.unsettled > 0 {
-		maps.DeleteFunc(u.byID, func(_ uint32, d delivery) bool { return d.to == c })
+	for _, id := range c.unsettled.ids {
+		if u.byID[id].to == c { // after a wraparound, a settled id may belong to another link
+			delete(u.byID, id)
+		}
 	}
+	c.unsettled = linkDeliveries{}
 }
 
 // disposition settles deliveries. It ignores unknown ids, such as those of streams and detached links.

@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"container/list"
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -23,8 +24,8 @@ type link struct {
 	dynamic  string // the queue that ends with the link, if any
 
 	// Output state.
-	stalled bool    // listed in window.stalled
-	tag     [4]byte // buffer for a delivery tag
+	stalled *list.Element // its place in window.stalled, or nil
+	tag     [4]byte       // buffer for a delivery tag
 }
 
 // endpoint is the server's end of a link. It embeds its link, and overrides the methods that it needs.

@@ -18,7 +18,7 @@ type consumer struct {
 	credit       rabbit.Credit // as the client has last set it
 	presettled   bool
 	maxSize      uint64 // of a message that the client accepts; 0: no limit
-	unsettled    int    // its entries in session.unsettled, which guards this
+	unsettled    linkDeliveries
 
 	// Output state.
 	filters   filter.Set

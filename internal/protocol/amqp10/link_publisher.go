@@ -38,6 +38,23 @@ type run struct {
 	settled  bool
 }
 
+// publishersByQueue holds a connection's attached publishers whose target is a queue, by the queue's name.
+type publishersByQueue map[string]map[*publisher]struct{}
+
+func (x publishersByQueue) add(p *publisher) {
+	if x[p.queue] == nil {
+		x[p.queue] = map[*publisher]struct{}{}
+	}
+	x[p.queue][p] = struct{}{}
+}
+
+func (x publishersByQueue) remove(p *publisher) {
+	delete(x[p.queue], p)
+	if len(x[p.queue]) == 0 {
+		delete(x, p.queue)
+	}
+}
+
 func (p *publisher) attach(m *wire.Attach) error {
 	target := cmp.Or(m.Target, &wire.Target{})
 	switch {
@@ -62,11 +79,16 @@ func (p *publisher) attach(m *wire.Attach) error {
 			return err
 		}
 	}
+	if p.queue != "" {
+		p.conn.byQueue.add(p)
+	}
 	p.count.Store(m.InitialDeliveryCount.Value)
 	p.answer(m, &wire.Attach{Target: target, MaxMessageSize: wire.Some(uint64(p.conn.MaxMessage()))})
 	p.sendCredit()
 	return nil
 }
+
+func (p *publisher) released() { p.conn.byQueue.remove(p) }
 
 // resolve sets the link's destination, if it exists and the client may publish to it.
 func (p *publisher) resolve(text string) (err error) {

@@ -193,11 +193,9 @@ func (r *request) encodeQueue(d *queues.QueueDefinition, p *shard.Partition, rea
 func deleteQueue(r *request) (int, wire.Value, error) {
 	n, err := r.DeleteQueue(r.name, false, false)
 	if err == nil {
-		r.conn.eachPublisher(func(p *publisher) {
-			if p.queue == r.name {
-				p.fail(p.queueDeleted())
-			}
-		})
+		for p := range r.conn.byQueue[r.name] {
+			p.fail(p.queueDeleted())
+		}
 	}
 	return removed(n, err)
 }

@@ -134,10 +134,8 @@ func (s *session) flow(f wire.Frame) error {
 			l.endpoint.flow(m)
 		}
 	}
-	for _, l := range stalled {
-		if e, ok := l.endpoint.(interface{ resume() }); ok {
-			e.resume()
-		}
+	if stalled {
+		s.resumeStalled()
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"container/list"
 	"encoding/binary"
 	"slices"
 
@@ -22,14 +23,14 @@ type window struct {
 	memory  budget.Reservation // for rest
 	restOf  *link
 	after   *wire.Flow // of that link, which must follow rest
-	stalled []*link    // to resume when the window opens, in the order in which they met it
+	stalled list.List  // of *link: to resume when the window opens, in the order in which they met it
 }
 
 // Ready implements rabbit.LinkProtocol.
 func (l *link) Ready() bool {
 	s := l.session
-	if s.frames == 0 && !l.stalled {
-		l.stalled, s.stalled = true, append(s.stalled, l)
+	if s.frames == 0 && l.stalled == nil {
+		l.stalled = s.stalled.PushBack(l)
 	}
 	return s.frames > 0
 }
@@ -89,8 +90,8 @@ func (l *link) appendMessage(b []byte, settled bool, parts ...[]byte) []byte {
 }
 
 // setWindow takes the client's window, which starts at the frame id next, and sends the frames that
-// have waited for it. It returns the links that can continue.
-func (s *session) setWindow(next, size uint32, echo bool) (resumed []*link) {
+// have waited for it. It reports whether a link waits for the window.
+func (s *session) setWindow(next, size uint32, echo bool) (stalled bool) {
 	s.conn.Send(func(b []byte) []byte {
 		s.frames = size - min(size, s.nextOutgoing-next)
 		for ; s.frames > 0 && len(s.rest) > 0; s.frames-- {
@@ -104,21 +105,35 @@ func (s *session) setWindow(next, size uint32, echo bool) (resumed []*link) {
 			}
 			s.dropRest()
 		}
-		if s.frames > 0 {
-			resumed, s.stalled = s.stalled, nil
-		}
-		for _, l := range resumed {
-			l.stalled = false
-		}
+		stalled = s.stalled.Len() > 0
 		if echo {
 			b = s.appendFlow(b, &wire.Flow{})
 		}
 		return b
 	})
-	if len(resumed) > 1 { // the first may fill the window again, so another is first each time
-		resumed = append(resumed[1:], resumed[0])
+	return stalled
+}
+
+// resumeStalled lets the stalled links continue in turn, until the window is full again. The others
+// keep their places, and a link that stalls again goes behind them.
+func (s *session) resumeStalled() {
+	for l := s.takeStalled(); l != nil; l = s.takeStalled() {
+		if e, ok := l.endpoint.(interface{ resume() }); ok {
+			e.resume()
+		}
 	}
-	return resumed
+}
+
+// takeStalled removes the link that has waited longest. It returns nil if none waits or the window is full.
+func (s *session) takeStalled() (l *link) {
+	s.conn.Send(func(b []byte) []byte {
+		if s.frames > 0 && s.stalled.Len() > 0 {
+			l = s.stalled.Remove(s.stalled.Front()).(*link)
+			l.stalled = nil
+		}
+		return b
+	})
+	return l
 }
 
 // forget removes a link from the output state.
@@ -127,8 +142,9 @@ func (s *session) forget(l *link) {
 		if s.restOf == l {
 			s.dropRest()
 		}
-		if l.stalled {
-			s.stalled = slices.DeleteFunc(s.stalled, func(x *link) bool { return x == l })
+		if l.stalled != nil {
+			s.stalled.Remove(l.stalled)
+			l.stalled = nil
 		}
 		return b
 	})
