@@ -162,10 +162,8 @@ func (d *dispatcher) holder(s *Session) *holder {
 
 // endSession ends a session's consumers, requests and leases at this dispatcher.
 func (d *dispatcher) endSession(h *holder, number uint64) {
-	for _, c := range d.Consumers() {
-		if c.Holder == &h.Holder {
-			c.User.(*Consumer).dispatcher = nil
-		}
+	for _, c := range h.Consumers() {
+		c.User.(*Consumer).dispatcher = nil
 	}
 	d.requests = endRequests(d.requests, h)
 	d.End(&h.Holder)

@@ -102,10 +102,8 @@ func (d *dispatcher) timeOut(h *holder, number uint64) {
 // expel releases a session's leases and cancels its consumers.
 func (d *dispatcher) expel(h *holder, number uint64, reason error) {
 	var consumers []*Consumer
-	for _, lc := range d.Consumers() {
-		if lc.Holder == &h.Holder {
-			consumers = append(consumers, lc.User.(*Consumer))
-		}
+	for _, lc := range h.Consumers() {
+		consumers = append(consumers, lc.User.(*Consumer))
 	}
 	d.endSession(h, number)
 	if at := d.q.sessions[number]; at != nil {

@@ -50,6 +50,9 @@ type Holder struct {
 // Leases returns the number of the holder's leases.
 func (h *Holder) Leases() int { return h.leases }
 
+// Consumers returns the holder's consumers. The slice is valid until one is added or removed.
+func (h *Holder) Consumers() []*Consumer { return h.consumers }
+
 // class is the consumers of one priority. Those with credit are served round-robin.
 type class struct {
 	priority    int32
@@ -128,12 +131,21 @@ func (c *consumers) remove(x *Consumer) {
 		c.classes = slices.DeleteFunc(c.classes, func(k *class) bool { return k == x.class })
 	}
 	x.class = nil
-	c.all = slices.DeleteFunc(c.all, func(y *Consumer) bool { return y == x })
-	x.Holder.consumers = slices.DeleteFunc(x.Holder.consumers, func(y *Consumer) bool { return y == x })
+	c.all = withoutConsumer(c.all, x)
+	x.Holder.consumers = withoutConsumer(x.Holder.consumers, x)
 	if c.single && len(c.all) > 0 {
 		c.updateEligibility(c.all[0])
 	}
 	c.updateEligibility(&c.receives)
+}
+
+// withoutConsumer removes x from a list. With thousands of consumers, moving the rest in one copy is
+// several times faster than slices.DeleteFunc.
+func withoutConsumer(list []*Consumer, x *Consumer) []*Consumer {
+	if i := slices.Index(list, x); i >= 0 {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
 }
 
 // wait sets the number of waiting Receives.
