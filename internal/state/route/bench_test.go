@@ -108,3 +108,20 @@ func exchangeOf(b testing.TB, kind string, one bool, n int) *world {
 	}
 	return w
 }
+
+// BenchmarkBindOneQueue binds one queue with n keys, one by one, and unbinds them, as an MQTT session does.
+func BenchmarkBindOneQueue(b *testing.B) {
+	for _, n := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				w := exchangeOf(b, "topic", true, n)
+				for i := range n {
+					if _, err := w.s.Apply(&Unbind{Ends{Source: "x", Destination: "q", Key: fmt.Sprintf("key.%d", i)}}, w); err != nil {
+						b.Fatal(err)
+					}
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/binding")
+		})
+	}
+}
