@@ -165,8 +165,6 @@ func (l *link) release() {
 	}
 }
 
-func (*link) released() {}
-
 // AppendConfirm implements rabbit.ChannelProtocol for links that publish nothing.
 func (*link) AppendConfirm(b []byte, _ rabbit.Confirm) []byte { return b }
 
