@@ -211,7 +211,7 @@ redis-crash: build ## kill -9 during Redis transactions, ROUNDS times on one nod
 	$(E2E) -timeout 90m -v ./cluster -run TestRedisTransactionsSurviveKills -redis-kills $(ROUNDS)
 
 session-crash: build ## kill -9 under AMQP 1.0 and MQTT clients, KILLS=20 times on three nodes
-	$(E2E) -timeout 60m -v ./cluster -run 'Test(AMQP10|MQTT)SurvivesKills' -amqp10-kills $(or $(KILLS),20) -mqtt-kills $(or $(KILLS),20)
+	$(E2E) -timeout 60m -v ./cluster -run 'Test(AMQP10|MQTT)SurvivesKills|TestMQTTStoresQoS2Once' -amqp10-kills $(or $(KILLS),20) -mqtt-kills $(or $(KILLS),20)
 
 sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
 	$(E2E) -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)

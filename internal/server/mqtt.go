@@ -23,7 +23,8 @@ func startMQTT(s *Server) (service, error) {
 	c := &s.opts.Config.MQTT
 	server := mqtt.New(s.amqp.Server, mqtt.Options{
 		Broker: s.Broker(), Logger: s.log, LoginFrom: rabbit.LoginFrom(c.LoginFrom),
-		Exchange: c.Exchange, DotsSeparate: c.DotsSeparate, MaxSessionExpiry: c.MaxSessionExpiry, MaxPacket: int(c.MaxPacketSize),
+		Exchange: c.Exchange, DotsSeparate: c.DotsSeparate, MaxSessionExpiry: c.MaxSessionExpiry,
+		MaxPacket: int(c.MaxPacketSize), MaxInFlight: c.MaxInFlight,
 	})
 	if len(s.of("mqtt")) == 0 {
 		return server, nil // which is not listed among the protocols

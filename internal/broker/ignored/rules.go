@@ -28,7 +28,7 @@ const (
 	TopicSetting  Scope = "Kafka topic setting"
 	// AWSAttribute is an attribute of an SQS queue, an SNS topic or subscription, or a Kinesis stream.
 	AWSAttribute Scope = "SQS, SNS or Kinesis attribute"
-	MQTTPublish  Scope = "flag of an MQTT 3 publish"
+	MQTTPublish  Scope = "flag of an MQTT publish"
 )
 
 // Facts decide whether a setting has an effect.
@@ -63,6 +63,7 @@ const (
 
 var (
 	always        = condition{}
+	beforeLevel5  = condition{"until the upgrade is finished", func(string, Facts) bool { return true }} // the caller checks the level
 	isTrue        = condition{"true", func(v string, _ Facts) bool { return strings.EqualFold(v, "true") }}
 	singleNode    = condition{"on a single node", func(_ string, f Facts) bool { return f.Replicas == 1 }}
 	snsWithoutARN = condition{
@@ -115,7 +116,10 @@ var rules = []rule{
 	{ConsumerArgument, "no-local", isTrue, "a consumer also receives its own connection's messages"},
 	{ConsumerArgument, "exclusive", ofType("stream"), "a stream admits further consumers"},
 
-	{MQTTPublish, "qos-2", always, "the message is handled with QoS 1, so a reconnection can repeat it"},
+	{
+		MQTTPublish, "qos-2", beforeLevel5,
+		"a session does not store its packet identifiers yet, so a reconnection can repeat the message",
+	},
 
 	{PolicyKey, "target-group-size initial-cluster-size ha-params", aboveReplicas, fixedReplicas},
 	{PolicyKey, "ha-mode", singleNode, fixedReplicas},

@@ -23,6 +23,9 @@ type QueueChange struct {
 	// Settings, if not nil, replace the queue's declared settings. Policies still apply
 	// on top. They may keep or remove a named dead-letter exchange; any other is ErrChanged.
 	Settings *lease.Settings
+	// Adjust, if not nil, takes the place of Settings, and edits those that the queue has when the change is
+	// proposed. So concurrent changes of different fields do not undo each other. The result must be valid.
+	Adjust func(*lease.Settings)
 }
 
 // AlterQueue changes a queue, and answers when its shard has applied the change.
@@ -87,18 +90,27 @@ func (m *machine) annotation(view *shard.Topic, c *QueueChange) (*topic.Annotate
 		return nil, ErrChanged
 	}
 	cmd := &topic.Annotate{UUID: t.UUID, After: t.Revision, ProtocolAttributes: c.ProtocolAttributes}
-	if c.Settings == nil {
+	if c.Settings == nil && c.Adjust == nil {
 		return cmd, nil
 	}
 	if t.Lease == nil || t.Attributes == nil {
 		return nil, shard.ErrNotQueue
 	}
 	declared := *DefinitionOf(t)
-	if x := c.Settings.DeadLetterExchange; x != "" && len(declared.Settings) > 0 && x != deadLetterExchange(declared.Settings) {
+	settings := c.Settings
+	if c.Adjust != nil {
+		current, err := shard.DeclaredSettings(&declared)
+		if err != nil {
+			return nil, err
+		}
+		settings = new(*current)
+		c.Adjust(settings)
+	}
+	if x := settings.DeadLetterExchange; x != "" && len(declared.Settings) > 0 && x != deadLetterExchange(declared.Settings) {
 		return nil, ErrChanged // outdated settings must not restore a route, which may now lead to a denied SNS topic
 	}
-	shard.SetDeclaredSettings(&declared, c.Settings)
+	shard.SetDeclaredSettings(&declared, settings)
 	cmd.Attributes = declared.AppendTo(nil)
-	cmd.Lease = m.withPolicies(t.Tenant, t.Name, &declared, c.Settings).AppendTo(nil)
+	cmd.Lease = m.withPolicies(t.Tenant, t.Name, &declared, settings).AppendTo(nil)
 	return cmd, nil
 }

@@ -52,7 +52,7 @@ func (x *Store) Connect(client shard.Client, c *Claim, done func(*Session, error
 	if c.Will != nil {
 		next.login = fingerprint(x.meta.UserSnapshot().User(c.Who.Name))
 	}
-	if len(c.ClientID) > item.MaxNameLen || len(next.encode()) > MaxBytes {
+	if len(c.ClientID) > item.MaxNameLen || next.tooLarge() {
 		done(nil, ErrSessionTooLarge)
 		return
 	}
@@ -89,7 +89,7 @@ func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 	x, former := s.store, &s.entry
 	s.Present = len(s.queues.kept) > 0 || !former.expired(x.now())
 	if s.Present {
-		s.State = former.state
+		s.State, next.receipts = former.state, former.receipts
 	}
 	next.owner, next.since, next.state = s.id, x.now(), s.State
 	var withheld *Will
@@ -98,7 +98,7 @@ func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 	}
 	put := x.items.PutItem
 	switch size := len(next.encode()); {
-	case size > MaxBytes:
+	case next.tooLarge():
 		done(ErrSessionTooLarge)
 		return
 	case size <= smallSession && (s.version != 0 || s.Present || next.expiry == 0):
@@ -106,6 +106,7 @@ func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 	}
 	register := then(done, func() {
 		s.entry, s.withheld, s.epoch, s.queues = next, withheld, s.version, sessionQueues{}
+		s.loadReceipts()
 		x.mu.Lock()
 		if withheld != nil {
 			x.withholding[s] = nil

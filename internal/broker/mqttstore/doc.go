@@ -18,6 +18,8 @@
 // the connection's memory, and a release drops it. A release also deletes a session without queues whose user has no
 // rights. When rights change, the leader releases the disconnected sessions again that this affects.
 //
+// The item also holds the receipts by which a message of QoS 2 is stored once (receipts.go).
+//
 // The item's version at Connect is the epoch of the session's exclusive consumers, with which they displace those of
 // a former owner (package queues).
 //

@@ -24,6 +24,8 @@ type entry struct {
 	login uint64
 	will  *Will
 	state []byte
+	// receipts need member.MQTTReceipts. They are read only.
+	receipts []Receipt
 }
 
 func ownerFields(f *codec.Fields, o *route.Owner) {
@@ -49,6 +51,15 @@ func (e *entry) fields(f *codec.Fields) {
 		f.Bytes(&w.Data)
 	})
 	f.Bytes(&e.state)
+	if f.Trailing(len(e.receipts) > 0) {
+		receiptFields(f, &e.receipts)
+	}
+}
+
+// tooLarge reports whether the entry exceeds MaxBytes. Its receipts do not count: the packet identifiers bound them.
+func (e entry) tooLarge() bool {
+	e.receipts = nil
+	return len(e.encode()) > MaxBytes
 }
 
 func (e *entry) encode() []byte { return codec.AppendFields(nil, e.fields) }

@@ -3,8 +3,10 @@ package mqttstore
 import "time"
 
 const (
-	// MaxBytes bounds a retained message, and a session with its will and state.
+	// MaxBytes bounds a session with its will and state, and a retained message without member.LargeItems.
 	MaxBytes = 400 << 10
+	// maxRetained bounds the payload and the properties of a retained message.
+	maxRetained = 4 << 20
 	// PageBytes bounds a page of FindRetained, unless it has only one message.
 	PageBytes = 64 << 10
 	// pageOverhead is what an item adds to a page beside its name and value. pageSteps bounds the items that one

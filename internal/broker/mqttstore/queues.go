@@ -117,22 +117,28 @@ func unlessDeleted(done func(error)) func(error) {
 // SetQueueExpiry sets the time after which an unused queue is deleted, 0 for never. It costs nothing if the queue
 // has that expiry. The arguments that a declaration is compared with stay. Errors: those of Metadata.AlterQueue.
 func (x *Store) SetQueueExpiry(client shard.Client, tenant, queue string, d time.Duration, done func(error)) {
+	x.setQueueField(client, tenant, queue, func(s *lease.Settings) *int64 { return &s.Expires }, min(d.Milliseconds(), lease.MaxTime), done)
+}
+
+// LiftQueueLimit removes a queue's own length limit, like SetQueueExpiry.
+func (x *Store) LiftQueueLimit(client shard.Client, tenant, queue string, done func(error)) {
+	x.setQueueField(client, tenant, queue, func(s *lease.Settings) *int64 { return &s.MaxLength }, -1, done)
+}
+
+func (x *Store) setQueueField(client shard.Client, tenant, queue string, field func(*lease.Settings) *int64, value int64, done func(error)) {
 	t := x.queue(tenant, queue)
 	if t == nil {
 		done(&route.NotFoundError{What: "queue", Name: queue, Tenant: shard.TenantKey(tenant)})
 		return
 	}
-	ms := min(d.Milliseconds(), lease.MaxTime)
 	declared, err := shard.DeclaredSettings(t.Definition)
-	if err != nil || declared.Expires == ms {
+	if err != nil || *field(declared) == value {
 		done(err)
 		return
 	}
-	settings := *declared
-	settings.Expires = ms
 	x.meta.AlterQueue(client, t, &metadata.QueueChange{
 		Was:                t.ProtocolAttributes,
 		ProtocolAttributes: t.ProtocolAttributes,
-		Settings:           &settings,
+		Adjust:             func(s *lease.Settings) { *field(s) = value },
 	}, done)
 }

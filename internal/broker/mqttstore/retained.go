@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Retained is the retained message of a topic.
@@ -41,12 +42,20 @@ func retainedKey(tenant, topic string) item.Key {
 	return item.Key{Tenant: shard.TenantKey(tenant), Table: retainedTable, Name: topic}
 }
 
+// MaxRetained returns the most bytes that a retained message may have.
+func (x *Store) MaxRetained() int {
+	if x.node.Has(member.LargeItems) {
+		return maxRetained
+	}
+	return MaxBytes
+}
+
 // Retain replaces a topic's retained message with a copy of m, or deletes it if the payload is empty. One node's calls
 // for a topic take effect in order. Errors: ErrRetainedTooLarge, ErrUnknownTenant, and those of Items.PutItem.
 func (x *Store) Retain(client shard.Client, tenant string, m *Retained, done func(error)) {
 	k := retainedKey(tenant, strings.Clone(m.Topic))
 	err := x.checkWrite(k.Tenant)
-	if max(len(m.Topic), len(m.ClientID)) > item.MaxNameLen || len(m.Properties)+len(m.Payload) > MaxBytes {
+	if max(len(m.Topic), len(m.ClientID)) > item.MaxNameLen || len(m.Properties)+len(m.Payload) > x.MaxRetained() {
 		err = ErrRetainedTooLarge
 	}
 	if err != nil {
@@ -56,6 +65,7 @@ func (x *Store) Retain(client shard.Client, tenant string, m *Retained, done fun
 	w := &retainedWrite{client: client, put: item.Put{Key: k, Unconditional: true, Delete: len(m.Payload) == 0}, began: x.node.Clock.Mono()}
 	if !w.put.Delete {
 		w.put.Value, w.put.Ends = codec.AppendFields(nil, m.fields), record.LogTime(max(m.Expires, 0))
+		w.put.Large = len(w.put.Value) > item.MaxValue
 	}
 	x.mu.Lock()
 	superseded, busy := x.retaining[k]

@@ -47,7 +47,7 @@ func TestLastRetainedMessageWins(t *testing.T) {
 			t.Errorf("node %d finds %q", at.NodeID(), got)
 		}
 	}
-	large := &mqttstore.Retained{Topic: "t", Payload: make([]byte, mqttstore.MaxBytes+1)}
+	large := &mqttstore.Retained{Topic: "t", Payload: make([]byte, n.MQTT.MaxRetained()+1)}
 	n.expectError(mqttstore.ErrRetainedTooLarge, n.Await(func(done func(error)) { n.MQTT.Retain(nil, "", large, done) }))
 }
 

@@ -54,7 +54,7 @@ func (x *Store) lacksRights(k item.Key, e *entry) bool {
 
 // isEmpty reports whether a session has no connection, and nothing that its user could lose.
 func (x *Store) isEmpty(k item.Key, f *found) bool {
-	if f.connected && !f.orphaned || len(f.state) > 0 || x.hasQueues(k) {
+	if f.connected && !f.orphaned || len(f.state)+len(f.receipts) > 0 || x.hasQueues(k) {
 		return false
 	}
 	return f.will == nil || x.willRefusal(k, &f.entry) != nil

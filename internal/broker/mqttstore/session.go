@@ -26,7 +26,9 @@ type Session struct {
 	id    route.Owner
 	epoch uint64
 
-	// writes runs Save and End one at a time, which guards the fields of this group.
+	receipts receipts
+
+	// writes runs Save, SaveReceipts and End one at a time, which guards the fields of this group.
 	writes  semaphore
 	entry   entry
 	version uint64
@@ -60,7 +62,7 @@ func (s *Session) Save(state []byte, done func(error)) {
 		switch {
 		case !next.connected:
 			done(ErrTakenOver)
-		case len(next.encode()) > MaxBytes:
+		case next.tooLarge():
 			done(ErrSessionTooLarge)
 		default:
 			s.write(shard.NoClient, next, s.store.items.PutItem, then(done, func() {
@@ -91,7 +93,7 @@ func (s *Session) End(expiry time.Duration, publishWill bool, done func()) {
 			s.queues.kept = nil // they have this expiry
 		}
 		e.connected, e.since, e.expiry = false, x.now(), expiry
-		e.will = cmp.Or(e.will, s.withheld)
+		e.will, e.receipts = cmp.Or(e.will, s.withheld), s.receipts.final()
 		if !publishWill {
 			e.will = nil
 		}
@@ -116,6 +118,7 @@ func (s *Session) write(client shard.Client, e entry, put putFunc, done func(err
 	default:
 		c.Value, c.Ends = e.encode(), record.LogTime(e.since+e.expiry.Milliseconds())
 	}
+	c.Large = len(c.Value) > item.MaxValue // only with receipts, which came with member.LargeItems
 	put(client, c, true, func(i *item.Item, err error) {
 		if errors.Is(err, item.ErrChanged) { // perhaps by an own write whose outcome was unknown
 			s.confirm(then(done, func() { s.write(client, e, put, done) }))

@@ -23,7 +23,7 @@ var (
 	ErrDeleted          = errors.New("an operator has deleted the MQTT session")
 	ErrUnknownSession   = errors.New("no such MQTT session")
 	ErrSessionTooLarge  = errors.New("the MQTT session's client id, will or state is too large")
-	ErrRetainedTooLarge = errors.New("a retained message may have at most 400 KiB")
+	ErrRetainedTooLarge = errors.New("a retained message may have at most 4 MiB, or 400 KiB until the upgrade is finished")
 )
 
 // Sessions are spread over the shards by client id. A tenant's retained messages share one shard, so that a

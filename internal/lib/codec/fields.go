@@ -110,6 +110,15 @@ func Optional[T any](f *Fields, v **T, value func(*Fields, *T)) {
 	}
 }
 
+// Trailing reports whether optional fields at the very end are there: present when writing, and whether any bytes
+// are left when reading. A form can gain such fields, and still be read by older programs as long as they are absent.
+func (f *Fields) Trailing(present bool) bool {
+	if f.in == nil {
+		return present
+	}
+	return f.in.Len() > 0
+}
+
 // Value is a field that has its own append and read functions.
 func Value[T any](f *Fields, v *T, appendTo func([]byte, T) []byte, read func(*Reader) T) {
 	if f.in == nil {

@@ -375,6 +375,10 @@ const (
 	DurableInFlight
 	// TakeoverDropsWill forgets the will of an MQTT connection whose node does not answer.
 	TakeoverDropsWill
+	// ResendGetsNewKey takes the resend of an unanswered MQTT message of QoS 2 for a new message (broker/mqttstore).
+	ResendGetsNewKey
+	// ReleaseNotSaved answers a PUBREL before the session has stored that its packet identifier is free (broker/mqttstore).
+	ReleaseNotSaved
 	// ContactResetsWindow forgets all outages at any contact with the majority (cluster/fitness).
 	ContactResetsWindow
 	// MemoryKeepsLeaders leaves its shards with a node that has a memory alarm (cluster/fitness).
@@ -440,7 +444,7 @@ var names = [...]string{
 	"unsearched-means-absent", "evicted-means-acknowledged",
 	"step-applied-twice", "step-after-fence", "intent-cleared-early", "late-removal-unbounded",
 	"ack-past-gap", "durable-in-flight",
-	"takeover-drops-will",
+	"takeover-drops-will", "resend-gets-new-key", "release-not-saved",
 	"contact-resets-window", "memory-keeps-leaders", "hung-disk-serves", "ignore-level",
 	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }

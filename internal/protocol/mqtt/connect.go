@@ -47,9 +47,8 @@ func (c *connection) connect(p wire.Packet) error {
 
 // negotiate takes the client's values, and returns the properties of CONNACK.
 func (c *connection) negotiate(m *wire.Connect) (answer wire.Properties, _ error) {
-	c.clientID, c.keepAlive = string(m.ClientID), m.KeepAlive
-	answer = answer.AppendNumber(wire.MaximumQoS, 1).AppendNumber(wire.TopicAliasMaximum, maxAliases).
-		AppendNumber(wire.MaximumPacketSize, uint32(c.server.opts.MaxPacket))
+	c.clientID, c.keepAlive, c.bridge = string(m.ClientID), m.KeepAlive, m.Bridge
+	answer = answer.AppendNumber(wire.TopicAliasMaximum, maxAliases).AppendNumber(wire.MaximumPacketSize, uint32(c.server.opts.MaxPacket))
 	if c.version != wire.V5 && !m.CleanStart {
 		c.setExpiry(math.MaxUint32)
 	}
@@ -59,7 +58,7 @@ func (c *connection) negotiate(m *wire.Connect) (answer wire.Properties, _ error
 			c.setExpiry(p.Number)
 			answer = answer.AppendNumber(p.ID, uint32(c.expiry/time.Second))
 		case wire.ReceiveMaximum:
-			c.receiveMax = min(int(p.Number), maxInFlight)
+			c.receiveMax = min(int(p.Number), c.receiveMax)
 		case wire.MaximumPacketSize:
 			c.maxPacket = p.Number
 		case wire.RequestProblem:

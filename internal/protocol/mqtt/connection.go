@@ -20,7 +20,8 @@ type connection struct {
 	negotiated
 	// channels are indexed by the QoS of their deliveries, and nil until they are needed.
 	channels    [2]*rabbit.Channel
-	session     *mqttstore.Session // nil before CONNECT and after Finish
+	session     *mqttstore.Session // nil before CONNECT
+	finished    bool               // the session has ended
 	accepted    bool               // CONNACK was sent
 	saidGoodbye bool               // the client has cancelled its will
 	evicted     error              // why the connection is being drained, if it has lost its session
@@ -28,11 +29,13 @@ type connection struct {
 	saved       []byte // the session's stored state
 	inbound
 	replay
+	unanswered
 
 	mu          sync.Mutex         // guards the following; the reader may read sources without it
 	sources     map[string]*source // by the name of the queue, which is also the consumer tag
 	unconfirmed []unconfirmed
-	refused     bool // version 3 is being disconnected for a refused publish, and gets no further PUBACK
+	received    []wire.Control // the PUBRECs that wait for sendReceived
+	refused     bool           // version 3 is being disconnected for a refused publish, and gets no further PUBACK
 	outbound
 }
 
@@ -45,12 +48,13 @@ type negotiated struct {
 	receiveMax       int
 	maxPacket        uint32 // that the client accepts
 	declinesProblems bool
+	bridge           bool // the client is a broker, which must not get its own messages back
 }
 
 func (s *Server) newConnection(client *rabbit.Client) *connection {
 	return &connection{
 		Client: client, server: s, sources: map[string]*source{},
-		negotiated: negotiated{version: wire.V311, receiveMax: maxInFlight, maxPacket: math.MaxUint32},
+		negotiated: negotiated{version: wire.V311, receiveMax: s.opts.MaxInFlight, maxPacket: math.MaxUint32},
 	}
 }
 
@@ -87,8 +91,11 @@ func (c *connection) Feed(b []byte) (n, need int, _ error) {
 	for !c.closing() {
 		p, size, err := wire.Split(b[n:], c.packetLimit())
 		complete := size > 0 && size <= len(b)-n
-		if !complete || !p.Retains() || len(c.retaining) == maxRetaining {
-			c.flushRetaining()
+		if !complete || !c.passesStaged(p) {
+			c.flushStaged()
+		}
+		if !complete || !c.passesUnanswered(p) {
+			c.answerSubscriptions()
 		}
 		switch {
 		case c.closing():
@@ -99,7 +106,8 @@ func (c *connection) Feed(b []byte) (n, need int, _ error) {
 		default:
 			n += size
 			if err := c.handle(p); err != nil {
-				c.flushRetaining()
+				c.flushStaged()
+				c.answerSubscriptions()
 				c.fail(p.Type, err)
 			}
 		}
@@ -108,11 +116,11 @@ func (c *connection) Feed(b []byte) (n, need int, _ error) {
 	return len(b), 0, rabbit.ErrClosed
 }
 
-// FeedNonBlocking implements rabbit.Protocol, for pings, acknowledgements and messages that are not retained.
+// FeedNonBlocking implements rabbit.Protocol, for pings, acknowledgements and messages that are not staged.
 func (c *connection) FeedNonBlocking(b []byte) int {
 	p, size, _ := wire.Split(b, c.packetLimit())
 	t := p.Type
-	if size == 0 || size > len(b) || p.Retains() || t != wire.TypePublish && t != wire.TypePuback && t != wire.TypePingreq {
+	if size == 0 || size > len(b) || isStaged(p) || t != wire.TypePublish && t != wire.TypePuback && t != wire.TypePingreq {
 		return 0
 	}
 	if err := c.handle(p); err != nil {
@@ -149,8 +157,7 @@ func (c *connection) control(p wire.Packet) error {
 	case wire.TypePuback:
 		return c.acknowledge(m.ID, m.Reason)
 	case wire.TypePubrel:
-		delete(c.unreleased, m.ID)
-		c.send(wire.TypePubcomp, wire.Control{ID: m.ID})
+		c.release(m.ID)
 	case wire.TypePingreq:
 		c.send(wire.TypePingresp, wire.Control{})
 	default:
@@ -186,6 +193,10 @@ func (c *connection) leave(m *wire.Control) error {
 // fail closes the connection because of a packet. Earlier publishes still get their acknowledgements.
 func (c *connection) fail(t wire.Type, err error) {
 	c.AwaitPending()
+	if c.usesQoS2 && !c.closing() {
+		c.channels[0].AwaitConfirms()
+		c.sendReceived()
+	}
 	c.close(t.String(), err)
 }
 

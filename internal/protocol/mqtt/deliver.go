@@ -128,12 +128,12 @@ func (c *connection) acknowledge(id uint16, reason wire.Reason) error {
 	if !ok {
 		return nil
 	}
-	if len(c.owed) > 0 || tag == retainedTag {
+	if c.owed.Len() > 0 || tag == retainedTag {
 		c.continueRetained()
 	}
 	switch {
 	case tag == retainedTag:
-		c.retainedInFlight--
+		c.retainedAcknowledged(id)
 		return nil
 	case reason.Failed():
 		return c.channels[1].Settle(tag, false, queues.Reject)

@@ -8,6 +8,8 @@
 // A subscription is a binding. Channel 0 also carries the client's publishes, whose confirms become
 // PUBACKs. Channel 1 is opened on demand, and its prefetch limit is the client's Receive Maximum.
 //
+// A message of QoS 2 is stored once (qos2.go), and delivered with QoS 1.
+//
 // A publisher stores a retained message before routing it, and a subscriber binds before it reads
 // the retained messages. So the subscriber gets each message at least one way. Its channels are
 // paused meanwhile, so that a retained message never follows a newer one.

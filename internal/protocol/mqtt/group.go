@@ -10,7 +10,8 @@ import (
 )
 
 // A shared subscription is a queue that its members consume. It does not know its offline members:
-// it expires sharedGrace after the longest session that has joined it would.
+// it expires sharedGrace after the longest session that has joined it would. Likewise, it has the length
+// limit of QoS 0 until a member of QoS 1 has joined.
 
 // join adds or replaces a shared subscription.
 func (c *connection) join(s *subscription) (err error) {
@@ -23,7 +24,7 @@ func (c *connection) join(s *subscription) (err error) {
 	}
 	from, isNew := c.sources[name], c.sources[name] == nil
 	for tries := 1; from == nil; tries++ { // the last member may be deleting the queue
-		err = c.declare(name, c.expiry+sharedGrace, false)
+		err = c.declare(name, c.expiry+sharedGrace, s.qos == 0)
 		if err == nil {
 			from, err = c.consume(name, 1, true)
 		}
@@ -31,7 +32,7 @@ func (c *connection) join(s *subscription) (err error) {
 			return err
 		}
 	}
-	if err := cmp.Or(c.prolongShared(name), c.Bind(c.binding(name, s))); err != nil {
+	if err := cmp.Or(c.prolongShared(name), c.liftLimit(name, s), c.Bind(c.binding(name, s))); err != nil {
 		if isNew {
 			c.leaveShared(name)
 		}
@@ -56,6 +57,15 @@ func (c *connection) prolongShared(queue string) error {
 		return nil
 	}
 	return broker.Await(func(done func(error)) { c.Broker().MQTT.SetQueueExpiry(c.Client, c.Vhost(), queue, needs, done) })
+}
+
+// liftLimit keeps a shared queue that members of QoS 0 have created from dropping the messages of a member of QoS 1.
+func (c *connection) liftLimit(queue string, s *subscription) error {
+	q := c.Broker().Queue(c.Vhost(), queue)
+	if s.qos == 0 || q == nil || q.OwnSettings().MaxLength != maxQoS0Backlog {
+		return nil
+	}
+	return broker.Await(func(done func(error)) { c.Broker().MQTT.LiftQueueLimit(c.Client, c.Vhost(), queue, done) })
 }
 
 // leaveShared stops consuming a shared queue, and reports whether the session was a member.

@@ -29,9 +29,14 @@ type node struct {
 
 func start(tb testing.TB) *node {
 	tb.Helper()
-	b, log := brokertest.Running(tb), slog.New(slog.DiscardHandler)
+	return serve(tb, brokertest.Running(tb), 128)
+}
+
+func serve(tb testing.TB, b *broker.Broker, maxInFlight int) *node {
+	tb.Helper()
+	log := slog.New(slog.DiscardHandler)
 	s := New(rabbit.New(rabbit.Options{Broker: b, Access: b, Logger: log}),
-		Options{Broker: b, Logger: log, Exchange: "amq.topic", MaxSessionExpiry: 24 * time.Hour, MaxPacket: 16 << 20})
+		Options{Broker: b, Logger: log, Exchange: "amq.topic", MaxSessionExpiry: 24 * time.Hour, MaxPacket: 16 << 20, MaxInFlight: maxInFlight})
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
@@ -69,10 +74,12 @@ func (n *node) connectWith(m wire.Connect) *peer {
 	return p
 }
 
+var guest = access.Principal{Name: "guest", Loopback: true}
+
 // act runs work as guest, in the terms of AMQP.
 func (n *node) act(work func(*rabbit.Client) error) {
 	n.Helper()
-	n.server.shared.ActFor(access.Principal{Name: "guest", Loopback: true}, "/", func(c *rabbit.Client) {
+	n.server.shared.ActFor(guest, "/", func(c *rabbit.Client) {
 		c.Speak(n.server.newConnection(c))
 		if err := work(c); err != nil {
 			n.Fatal(err)

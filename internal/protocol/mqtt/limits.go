@@ -13,8 +13,6 @@ const (
 	maxTopic = 255
 	// maxAliases is how many topic aliases a client may define.
 	maxAliases = 16
-	// maxInFlight bounds the unacknowledged deliveries of a connection.
-	maxInFlight = 128
 	// maxSubscriptions bounds the subscriptions of a session, and maxShared the shared ones among them.
 	maxSubscriptions = 10_000
 	maxShared        = 256
@@ -26,8 +24,10 @@ const (
 	sharedGrace = 10 * time.Second
 	// maxJoinTries is how often a new member creates a shared queue that others delete at the same time.
 	maxJoinTries = 5
-	// maxRetaining is how many retained messages a connection stores at a time.
-	maxRetaining = 64
+	// maxStaged is how many retained messages and packets of QoS 2 share a write.
+	maxStaged = 1024
+	// debtsPerAnswer is how many filters a session's stored state may list for each SUBACK that waits for its write.
+	debtsPerAnswer = 32
 	// maxReasonString is the longest reason string, and maxKeptBuffer the largest buffer that a connection
 	// keeps between messages, in bytes.
 	maxReasonString = 1 << 10

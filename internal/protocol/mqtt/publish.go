@@ -2,11 +2,7 @@ package mqtt
 
 import (
 	"bytes"
-	"cmp"
-	"maps"
-	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker/ignored"
 	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/protocol/mqtt/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
@@ -16,19 +12,20 @@ import (
 type inbound struct {
 	published uint64 // the number of the last publish, as confirms count them
 	aliases   map[uint32][]byte
-	// unreleased has the packet identifiers of QoS 2 whose PUBREL has not come.
-	unreleased map[uint16]struct{}
-	// retaining are consecutive retained messages, which are stored with one sync. They alias the input.
-	retaining []wire.Publish
-	key       []byte
-	decoder   decoder
+	// staged and released wait for flushStaged. released has the packet identifiers of PUBRELs.
+	staged   []staged
+	released []uint16
+	usesQoS2 bool
+	key      []byte
+	decoder  decoder
 }
 
 // unconfirmed is a publish that the client expects an answer to.
 type unconfirmed struct {
-	number uint64
-	id     uint16
-	answer wire.Type
+	number     uint64
+	id         uint16
+	receipt    *mqttstore.Receipt // nil for QoS 1
+	unretained error
 }
 
 // openPublisher opens channel 0.
@@ -53,18 +50,14 @@ func (c *connection) receive(p wire.Packet) error {
 		return err
 	}
 	c.warnOfDots(m.Topic)
-	switch {
-	case m.QoS == 2 && c.isRepeated(m.ID):
-		c.flushRetaining()
-		if !c.closing() {
-			c.number(&m)
-			c.channels[0].Skip(rabbit.Stored, nil) // in order, so after the original is synced
-		}
-	case m.Retain:
-		c.retaining = append(c.retaining, m)
-	default:
-		return c.publish(&m, nil)
+	x := staged{Publish: m}
+	if !isStaged(p) {
+		return c.publish(&x)
 	}
+	if m.QoS == 2 {
+		c.takeReceipt(&x)
+	}
+	c.staged = append(c.staged, x)
 	return nil
 }
 
@@ -90,22 +83,8 @@ func (c *connection) resolveAlias(m *wire.Publish) error {
 
 // checkMessage checks a publish or a will, and normalizes its topic.
 func (c *connection) checkMessage(m *wire.Publish) error {
-	if m.QoS == 2 && c.version == wire.V5 {
-		return wire.Errorf(wire.UnsupportedQoS, "QoS 2 is not offered; use QoS 1")
-	}
 	m.Topic = c.server.topics.normalize(m.Topic)
 	return checkTopic(m.Topic)
-}
-
-// isRepeated notes a packet identifier of QoS 2, and reports whether it is in use.
-func (c *connection) isRepeated(id uint16) bool {
-	if c.unreleased == nil {
-		c.unreleased = map[uint16]struct{}{}
-		c.Broker().Metadata.LogIgnored(ignored.MQTTPublish, c.Vhost(), "MQTT clients", "", maps.All(map[string]string{"qos-2": "true"}))
-	}
-	_, repeated := c.unreleased[id]
-	c.unreleased[id] = struct{}{}
-	return repeated
 }
 
 // warnOfDots logs the node's first message that is lost only because dots do not separate levels.
@@ -125,18 +104,23 @@ func (c *connection) warnOfDots(topic []byte) {
 }
 
 // number gives the next publish its number, before its confirm can arrive.
-func (c *connection) number(m *wire.Publish) {
+func (c *connection) number(m *staged) {
 	c.published++
 	if m.QoS > 0 {
 		c.mu.Lock()
-		c.unconfirmed = append(c.unconfirmed, unconfirmed{c.published, m.ID, wire.TypePuback + wire.Type(m.QoS-1)})
+		c.unconfirmed = append(c.unconfirmed, unconfirmed{c.published, m.ID, m.receipt, m.unretained})
 		c.mu.Unlock()
 	}
 }
 
-// publish routes a message, unless err has refused it. It returns an error that no PUBACK can report.
-func (c *connection) publish(m *wire.Publish, err error) error {
+// publish routes a message, unless it is refused or repeated. It returns an error that no PUBACK can report.
+func (c *connection) publish(m *staged) error {
 	c.number(m)
+	if m.repeated {
+		c.channels[0].Skip(rabbit.Stored, nil) // in order, so after the original is synced
+		return nil
+	}
+	err := m.refusal
 	if err == nil {
 		err = c.route(m)
 	}
@@ -154,55 +138,18 @@ func (c *connection) aim(topic []byte) *rabbit.Channel {
 	return c.channels[0]
 }
 
-func (c *connection) route(m *wire.Publish) error {
-	converted := c.decoder.convert(m, c.clientID, c.server.topics, c)
+func (c *connection) route(m *staged) error {
+	converted := c.decoder.convert(&m.Publish, c.clientID, c.server.topics, c)
 	ch := c.aim(m.Topic)
-	if m.Retain {
+	if m.unretained != nil {
+		c.logRefusal(wire.TypePublish, m.unretained)
+	} else if m.Retain {
 		ch.Kept()
 	}
+	if m.receipt != nil {
+		ch.Once(c.session.DedupKey(m.receipt))
+	}
 	return ch.Publish(&converted)
-}
-
-// flushRetaining stores the retained messages that have been collected, and then routes them.
-func (c *connection) flushRetaining() {
-	all := c.retaining
-	c.retaining = nil
-	if len(all) == 0 {
-		return
-	}
-	for i, err := range c.retain(all) {
-		if c.closing() {
-			return
-		}
-		if err := c.publish(&all[i], err); err != nil {
-			c.fail(wire.TypePublish, err)
-		}
-	}
-}
-
-// retain stores messages and returns the error of each.
-func (c *connection) retain(all []wire.Publish) []error {
-	errs := make([]error, len(all))
-	var writes sync.WaitGroup
-	for i := range all {
-		m := &all[i]
-		errs[i] = c.Request(false, func() error { return c.checkRetained(m) })
-		if errs[i] == nil {
-			writes.Add(1)
-			c.Broker().MQTT.Retain(c.Client, c.Vhost(), retainedOf(m, c.clientID, c.Now()), func(err error) { errs[i] = err; writes.Done() })
-		}
-	}
-	writes.Wait()
-	return errs
-}
-
-// checkRetained refuses to retain a message that no queue would get.
-func (c *connection) checkRetained(m *wire.Publish) error {
-	ch := c.aim(m.Topic)
-	if len(m.Payload) > mqttstore.MaxBytes { // before Check copies it
-		return cmp.Or(ch.CheckRoute(), mqttstore.ErrRetainedTooLarge)
-	}
-	return ch.Check(new(c.decoder.convert(m, c.clientID, c.server.topics, c)))
 }
 
 // AppendConfirm implements rabbit.ChannelProtocol.
@@ -217,18 +164,44 @@ func (c *connection) AppendConfirm(b []byte, confirm rabbit.Confirm) []byte {
 	case err == nil:
 	case c.version != wire.V5 && expected():
 		c.refused = true
-		c.Post(func() { c.Fail(rabbit.Publishing, err) })
+		c.Post(func() {
+			c.sendReceived()
+			c.Fail(rabbit.Publishing, err)
+		})
 	default:
 		ack.Reason, ack.Properties = reasonOf(err), c.problem(err, 0)
 		c.logRefusal(wire.TypePublish, err)
 	}
 	start := c.unconfirmed[:0]
 	for ; expected(); c.unconfirmed = c.unconfirmed[1:] {
-		ack.ID = c.unconfirmed[0].id
-		b = ack.Append(b, c.unconfirmed[0].answer, c.version)
+		b = c.appendAnswerLocked(b, &c.unconfirmed[0], ack)
 	}
 	if len(c.unconfirmed) == 0 {
 		c.unconfirmed = start
+	}
+	return b
+}
+
+// appendAnswerLocked appends a PUBACK, or schedules a PUBREC. Only version 5 can learn that a message is not retained.
+func (c *connection) appendAnswerLocked(b []byte, u *unconfirmed, ack wire.Control) []byte {
+	ack.ID = u.id
+	if u.receipt != nil && !ack.Reason.Failed() {
+		// Now, so that the mark also reaches the session if the connection ends before the PUBREC.
+		c.session.MarkStored(u.receipt)
+	}
+	if u.unretained != nil && c.version == wire.V5 && !ack.Reason.Failed() {
+		ack.Reason, ack.Properties = wire.QuotaExceeded, c.problem(u.unretained, 0)
+	}
+	switch {
+	case u.receipt == nil:
+		return ack.Append(b, wire.TypePuback, c.version)
+	case !c.session.KeepsReceipts(): // no write must precede the answer
+		c.releaseIfRefused(&ack)
+		return ack.Append(b, wire.TypePubrec, c.version)
+	}
+	c.received = append(c.received, ack)
+	if len(c.received) == 1 {
+		c.Post(c.sendReceived)
 	}
 	return b
 }

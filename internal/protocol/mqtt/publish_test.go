@@ -53,7 +53,7 @@ func TestOutcomesKeepTheirOrder(t *testing.T) {
 	n.bindQueue("open", "open", nil, nil)
 	all := []wire.Publish{msg("open", "", 1), msg("none", "", 1), msg("full", "", 1), msg("open", "", 1)}
 	p := n.connect("new")
-	p.send(append(all, retained("open", strings.Repeat("x", 500<<10)), retained("open", "x"))...)
+	p.send(append(all, retained("open", strings.Repeat("x", 5<<20)), retained("open", "x"))...)
 	for i, r := range []wire.Reason{0, wire.NoSubscribers, wire.QuotaExceeded, 0, wire.QuotaExceeded, 0} {
 		if got := p.expect(wire.TypePuback, r); int(got.ID) != i+1 {
 			t.Errorf("PUBACK %d came at place %d", got.ID, i+1)
@@ -64,20 +64,6 @@ func TestOutcomesKeepTheirOrder(t *testing.T) {
 	old.expect(wire.TypePuback, 0)
 	old.expect(wire.TypePuback, 0)
 	old.expect(0, 0)
-}
-
-func TestQoS2IsNotRepeatedWithinAConnection(t *testing.T) {
-	n := start(t)
-	sub, p := n.connect("s").subscribe("t", 1), n.connectWith(wire.Connect{Version: wire.V311, CleanStart: true})
-	for _, payload := range []string{"a", "b"} {
-		for range 2 {
-			p.send(msg("t", payload, 2))
-			p.expect(wire.TypePubrec, 0)
-		}
-		p.Send([]byte{0x62, 2, 0, 1})
-		p.expect(wire.TypePubcomp, 0)
-		sub.receive(payload)
-	}
 }
 
 func userProperty(name, value string) wire.Properties {
@@ -119,7 +105,6 @@ func TestBadPacketsNameTheirReason(t *testing.T) {
 		{encode(retained("a/#", ""), nil), wire.InvalidTopic},
 		{encode(msg(strings.Repeat("a", 256), "", 0), nil), wire.InvalidTopic},
 		{encode(msg("\xff", "", 0), nil), wire.Malformed},
-		{encode(msg("t", "", 2), nil), wire.UnsupportedQoS},
 		{encode(msg("t", "", 0), number(wire.TopicAlias, maxAliases+1)), wire.InvalidAlias},
 		{encode(msg("", "", 0), number(wire.TopicAlias, 1)), wire.ProtocolError},
 	} {
@@ -135,11 +120,12 @@ func TestBadPacketsNameTheirReason(t *testing.T) {
 func FuzzConnection(f *testing.F) {
 	n, m := start(f), retained("a/b", "x")
 	m.ID, m.Properties = 1, userProperty("a", "b").AppendNumber(wire.MessageExpiry, 1)
+	exact := wire.Publish{QoS: 2, ID: 2, Topic: []byte("a/b")}
 	for v := wire.V31; v <= wire.V5; v++ {
 		f.Add(slices.Concat(
 			mqttpackets.Connect(&wire.Connect{Version: v, ClientID: []byte("c"), HasWill: true, Will: m}), m.Append(nil, v),
 			mqttpackets.Subscribe(v, "a/#", 1, nil), mqttpackets.Subscribe(v, "$share/g/+/b", 0, nil), m.Append(nil, v),
-			mqttpackets.Unsubscribe(v, "a/#"), []byte{0x40, 2, 0, 1, 0xc0, 0, 0xe0, 0},
+			mqttpackets.Unsubscribe(v, "a/#"), exact.Append(nil, v), mqttpackets.Release(2), []byte{0x40, 2, 0, 1, 0xc0, 0, 0xe0, 0},
 		))
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {

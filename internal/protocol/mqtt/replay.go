@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"container/list"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,14 +15,22 @@ import (
 
 // replay is the state of sending retained messages to new subscriptions.
 type replay struct {
-	// owed are the subscriptions that have not been sent all their retained messages, in order.
-	owed []*subscription
-	// cursor is the progress of owed[0].
+	// debts has, by filter, the subscriptions whose retained messages are not all sent and acknowledged.
+	debts map[string]*debt
+	// owed lists those that have not been sent all their messages, in order. cursor is the progress of the first.
+	owed   list.List
 	cursor cursor
-	// unacknowledged is savedState.owed. It is cleared when nothing is owed or in flight.
-	unacknowledged   map[uint64]struct{}
-	retainedInFlight int
+	// retainedInFlight has the unacknowledged retained messages, by packet identifier.
+	retainedInFlight map[uint16]*debt
+	settledDebts     bool // the session's stored state may list a debt that has ended
 	replayDue        bool // sendRetained is scheduled
+}
+
+// debt is a subscription that is being sent its retained messages.
+type debt struct {
+	*subscription
+	place    *list.Element // in replay.owed; nil once all messages are sent
+	inFlight int
 }
 
 // cursor is a position among the retained messages of a filter. The zero value is the start.
@@ -51,30 +60,67 @@ func (c *connection) findRetained(s *subscription) error {
 		return err
 	}
 	c.owe(s)
-	if len(c.owed) == 1 {
+	if c.owed.Len() == 1 {
 		c.cursor = first
 	}
 	return nil
 }
 
 func (r *replay) owe(s *subscription) {
-	r.forgive(s)
-	r.owed = append(r.owed, s)
-	if s.qos == 1 {
-		if r.unacknowledged == nil {
-			r.unacknowledged = map[uint64]struct{}{}
-		}
-		r.unacknowledged[xxhash.Sum64String(s.filter)] = struct{}{}
+	if former := r.debts[s.filter]; former != nil {
+		r.forgive(former.subscription)
 	}
+	if r.debts == nil {
+		r.debts, r.retainedInFlight = map[string]*debt{}, map[uint16]*debt{}
+	}
+	d := &debt{subscription: s}
+	r.debts[s.filter], d.place = d, r.owed.PushBack(d)
 }
 
 // forgive undoes owe.
 func (r *replay) forgive(s *subscription) {
-	if len(r.owed) > 0 && r.owed[0] == s {
+	if d := r.debts[s.filter]; d != nil && d.subscription == s {
+		delete(r.debts, s.filter)
+		r.stopSending(d)
+	}
+}
+
+func (r *replay) stopSending(d *debt) {
+	if d.place == nil {
+		return
+	}
+	if d.place == r.owed.Front() {
 		r.cursor = cursor{}
 	}
-	r.owed = slices.DeleteFunc(r.owed, func(x *subscription) bool { return x == s })
-	delete(r.unacknowledged, xxhash.Sum64String(s.filter))
+	r.owed.Remove(d.place)
+	d.place = nil
+}
+
+// settle ends a debt if nothing is left to send or to acknowledge.
+func (r *replay) settle(d *debt) {
+	if d.place == nil && d.inFlight == 0 && r.debts[d.filter] == d {
+		delete(r.debts, d.filter)
+		r.settledDebts = true
+	}
+}
+
+// retainedAcknowledged handles the PUBACK of a retained message.
+func (r *replay) retainedAcknowledged(id uint16) {
+	d := r.retainedInFlight[id]
+	delete(r.retainedInFlight, id)
+	d.inFlight--
+	r.settle(d)
+}
+
+// owedHashes returns savedState.owed.
+func (r *replay) owedHashes() (hashes []uint64) {
+	for filter, d := range r.debts {
+		if d.qos == 1 {
+			hashes = append(hashes, xxhash.Sum64String(filter))
+		}
+	}
+	slices.Sort(hashes)
+	return hashes
 }
 
 // pause holds back the deliveries from queues, until sendRetained has nothing left to send.
@@ -88,27 +134,30 @@ func (c *connection) pause() {
 
 // sendRetained sends one page of retained messages, or resumes the channels after the last one.
 func (c *connection) sendRetained() error {
-	if len(c.owed) > 0 {
-		if err := c.sendPage(c.owed[0]); err != nil {
+	if first := c.owed.Front(); first != nil {
+		d := first.Value.(*debt)
+		if err := c.sendPage(d); err != nil {
 			return err
 		}
 		if c.cursor.atEnd() {
-			c.owed, c.cursor = c.owed[1:], cursor{}
+			c.stopSending(d)
+			c.settle(d)
 		}
 	}
-	if len(c.owed) > 0 {
+	if c.owed.Len() > 0 {
 		if len(c.cursor.page) == 0 { // otherwise a PUBACK continues
 			c.continueRetained()
 		}
 		return nil
 	}
 	c.channels[0].Resume(0)
-	if room := c.receiveMax - c.retainedInFlight; room > 0 && c.channels[1] != nil {
+	if room := c.receiveMax - len(c.retainedInFlight); room > 0 && c.channels[1] != nil {
 		c.channels[1].Resume(room)
 	}
-	if c.retainedInFlight == 0 {
-		c.unacknowledged = nil
+	if len(c.retainedInFlight) > 0 {
+		return nil
 	}
+	c.debts, c.retainedInFlight = nil, nil // an idle connection keeps no maps
 	return c.save()
 }
 
@@ -130,8 +179,8 @@ func (c *connection) continueRetained() {
 }
 
 // sendPage sends the current or next page, as far as the client's Receive Maximum allows.
-func (c *connection) sendPage(s *subscription) error {
-	at := &c.cursor
+func (c *connection) sendPage(d *debt) error {
+	at, s := &c.cursor, d.subscription
 	if at.guard == nil {
 		at.guard = c.NewGuard(func() error { return c.CheckBinding(c.binding(mqttstore.QueueName(c.clientID, s.qos), s)) })
 	}
@@ -155,14 +204,15 @@ func (c *connection) sendPage(s *subscription) error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for ; len(at.page) > 0 && (min(s.qos, at.page[0].QoS) == 0 || len(c.inFlight) < c.receiveMax); at.page = at.page[1:] {
-			b = c.appendRetained(b, s, &at.page[0])
+			b = c.appendRetained(b, d, &at.page[0])
 		}
 		return b
 	})
 	return nil
 }
 
-func (c *connection) appendRetained(b []byte, s *subscription, r *mqttstore.Retained) []byte {
+func (c *connection) appendRetained(b []byte, d *debt, r *mqttstore.Retained) []byte {
+	s := d.subscription
 	m := wire.Publish{QoS: min(s.qos, r.QoS), Retain: true, Topic: []byte(r.Topic), Properties: slices.Clip(r.Properties), Payload: r.Payload}
 	if r.Expires != 0 {
 		m.Properties = appendExpiry(m.Properties, r.Expires-c.Now())
@@ -177,7 +227,8 @@ func (c *connection) appendRetained(b []byte, s *subscription, r *mqttstore.Reta
 	}
 	if m.QoS == 1 {
 		m.ID = c.track(retainedTag)
-		c.retainedInFlight++
+		c.retainedInFlight[m.ID] = d
+		d.inFlight++
 	}
 	return m.Append(b, c.version)
 }

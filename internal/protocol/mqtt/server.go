@@ -23,6 +23,8 @@ type Options struct {
 	MaxSessionExpiry time.Duration
 	// MaxPacket is the largest packet that a client may send, in bytes.
 	MaxPacket int
+	// MaxInFlight bounds the unacknowledged deliveries of a connection, from 1 to 65,535.
+	MaxInFlight int
 }
 
 // Server serves MQTT connections, and publishes the wills that are due on its node.

@@ -52,7 +52,12 @@ func (c *connection) openSession(claim *mqttstore.Claim) (present bool, err erro
 	if err != nil || !c.session.Present {
 		return false, err
 	}
-	return c.resumeSession()
+	present, err = c.resumeSession()
+	if err != nil || present {
+		return present, err
+	}
+	c.session.ReleaseAll() // the client discards its own packet identifiers too
+	return false, broker.Await(c.session.SaveReceipts)
 }
 
 // checkBindings checks that the user may create the subscriptions that the session has.
@@ -132,7 +137,8 @@ func (c *connection) save() error {
 	if c.expiry == 0 {
 		return nil
 	}
-	state := savedState{owed: slices.Sorted(maps.Keys(c.unacknowledged))}
+	c.settledDebts = false
+	state := savedState{owed: c.owedHashes()}
 	for _, name := range slices.Sorted(maps.Keys(c.sources)) {
 		if from := c.sources[name]; from.member != nil {
 			state.shared = append(state.shared, *from.member)
@@ -160,16 +166,16 @@ func (c *connection) evict(reason error) {
 
 // Finish implements rabbit.Finisher. The will follows the client's last publishes.
 func (c *connection) Finish() {
-	if c.session == nil {
+	if c.session == nil || c.finished {
 		return
 	}
+	c.finished = true
 	c.AwaitPending()
-	if c.accepted && len(c.owed)+c.retainedInFlight == 0 && len(c.unacknowledged) > 0 { // the last PUBACK has only just come
-		c.unacknowledged = nil
+	c.channels[0].ReportLateConfirms() // End stores which messages of QoS 2 the queues have
+	if c.accepted && c.settledDebts {
 		_ = c.save() // at worst, retained messages are repeated
 	}
 	ended := make(chan struct{})
 	c.session.End(c.expiry, c.accepted && !c.saidGoodbye, func() { close(ended) })
 	<-ended
-	c.session = nil
 }

@@ -107,7 +107,6 @@ func TestRefusedConnections(t *testing.T) {
 		{wire.Connect{Version: wire.V311, CleanStart: true, User: []byte("guest")}, 4},
 		{wire.Connect{Version: wire.V5, User: []byte("missing:guest"), Password: []byte("guest")}, wire.NotAuthorized},
 		{wire.Connect{Version: wire.V5, ClientID: bytes.Repeat([]byte("x"), maxClientID+1)}, wire.InvalidClientID},
-		{wire.Connect{Version: wire.V5, HasWill: true, Will: msg("t", "", 2)}, wire.UnsupportedQoS},
 		{wire.Connect{Version: wire.V5, HasWill: true, Will: msg("#", "", 0)}, wire.InvalidTopic},
 	} {
 		c := mqttpackets.Dial(t, n.address, x.Version)

@@ -1,10 +1,7 @@
 package mqtt
 
 import (
-	"slices"
-
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/protocol/mqtt/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -70,11 +67,12 @@ func (c *connection) subscriptionOf(b *metadata.Binding, qos byte) *subscription
 
 // source is a queue that the connection consumes, with the subscriptions that fill it.
 type source struct {
-	queue     string
-	qos       byte          // the highest of its deliveries
-	member    *subscription // the only subscription of a shared queue; else nil
-	byFilter  map[string]*subscription
-	wildcards []*subscription
+	queue    string
+	qos      byte          // the highest of its deliveries
+	member   *subscription // the only subscription of a shared queue; else nil
+	byFilter map[string]*subscription
+	// wildcards is nil until a delivery needs it.
+	wildcards wildcardIndex
 	special   int // how many subscriptions are not plain
 }
 
@@ -82,9 +80,7 @@ type source struct {
 func (from *source) put(s *subscription) {
 	from.remove(s.filter)
 	from.byFilter[s.filter] = s
-	if hasWildcard(s.filter) {
-		from.wildcards = append(from.wildcards, s)
-	}
+	from.wildcards.count(s.filter, 1)
 	if !s.plain() {
 		from.special++
 	}
@@ -99,7 +95,7 @@ func (from *source) remove(filter string) {
 		return
 	}
 	delete(from.byFilter, filter)
-	from.wildcards = slices.DeleteFunc(from.wildcards, func(x *subscription) bool { return x == s })
+	from.wildcards.count(filter, -1)
 	if !s.plain() {
 		from.special--
 	}
@@ -129,10 +125,20 @@ func (from *source) apply(m *wire.Publish, retained, own bool) (wanted bool) {
 	if s := from.byFilter[topic]; s != nil {
 		use(s)
 	}
-	for _, s := range from.wildcards {
-		if mqttstore.Matches(s.filter, topic) {
+	from.index().candidates(topic, func(filter []byte) {
+		if s := from.byFilter[string(filter)]; s != nil && s.filter != topic {
 			use(s)
 		}
-	}
+	})
 	return wanted || !matched && !reserved
+}
+
+func (from *source) index() wildcardIndex {
+	if from.wildcards == nil {
+		from.wildcards = wildcardIndex{}
+		for filter := range from.byFilter {
+			from.wildcards.count(filter, 1)
+		}
+	}
+	return from.wildcards
 }

@@ -15,6 +15,35 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
+// unanswered holds the SUBACKs and UNSUBACKs that wait for the session's state to be stored. That state lists the
+// debts, so the more of those there are, the more consecutive requests share a write.
+type unanswered struct {
+	answers     []byte
+	answerCount int
+}
+
+// passesUnanswered reports whether a packet may be handled before the waiting answers are sent.
+func (c *connection) passesUnanswered(p wire.Packet) bool {
+	return (p.Type == wire.TypeSubscribe || p.Type == wire.TypeUnsubscribe) && c.answerCount*debtsPerAnswer < len(c.debts)
+}
+
+// answerSubscriptions stores the session's state, sends the waiting answers, and continues with retained messages.
+func (c *connection) answerSubscriptions() {
+	answers := c.answers
+	if c.answerCount == 0 || c.closing() {
+		return
+	}
+	c.unanswered = unanswered{}
+	err := c.save()
+	if err == nil {
+		c.Send(func(b []byte) []byte { return append(b, answers...) })
+		err = c.sendRetained()
+	}
+	if err != nil {
+		c.fail(wire.TypeSubscribe, err)
+	}
+}
+
 // changeSubscriptions handles SUBSCRIBE and UNSUBSCRIBE.
 func (c *connection) changeSubscriptions(p wire.Packet) error {
 	var m wire.Subscribe
@@ -43,11 +72,9 @@ func (c *connection) changeSubscriptions(p wire.Packet) error {
 		}
 		reasons = append(reasons, reason)
 	}
-	if err := c.save(); err != nil {
-		return err
-	}
-	c.Send(func(b []byte) []byte { return m.AppendAnswer(b, c.version, reasons, c.problem(problem, len(reasons))) })
-	return c.sendRetained()
+	c.answers = m.AppendAnswer(c.answers, c.version, reasons, c.problem(problem, len(reasons)))
+	c.answerCount++
+	return nil
 }
 
 // changeSubscription handles one filter, and returns the code for its success.
@@ -55,6 +82,9 @@ func (c *connection) changeSubscription(t wire.Type, text []byte, o wire.Options
 	s := &subscription{options: options{min(o.QoS(), 1), o&wire.NoLocal != 0, o&wire.RetainAsPublished != 0, id}}
 	if s.group, s.filter, err = c.server.topics.parseFilter(text); err != nil {
 		return 0, err
+	}
+	if c.bridge { // it passes the flag on, and would forward its own messages back to where they came from
+		s.noLocal, s.retainAsPublished = s.noLocal || s.group == "", true
 	}
 	reason = wire.Reason(s.qos)
 	err = c.Request(false, func() error {

@@ -84,17 +84,17 @@ type willPublisher struct {
 }
 
 // publishWill submits the message. Subscribers get it even if it cannot be retained.
-func (p *willPublisher) publishWill(m *wire.Publish) (err error) {
+func (p *willPublisher) publishWill(will *wire.Publish) error {
 	if err := p.openPublisher(p); err != nil {
 		return err
 	}
-	if m.Retain {
-		err = p.retain([]wire.Publish{*m})[0]
-		if err != nil && !isRefusal(err) {
-			return err
-		}
+	all := []staged{{Publish: *will}}
+	p.retain(all)
+	m := &all[0]
+	if m.refusal != nil && !isRefusal(m.refusal) {
+		return m.refusal
 	}
-	return cmp.Or(p.route(m), err)
+	return cmp.Or(p.route(m), m.refusal)
 }
 
 // AppendConfirm implements rabbit.ChannelProtocol.

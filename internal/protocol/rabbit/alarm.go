@@ -1,6 +1,11 @@
 package rabbit
 
-import "strings"
+import (
+	"errors"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+)
 
 // During a resource alarm the reader stops at the first publish. If the protocol can stop
 // publishers by itself, their batches are parked instead, as far as the memory budget allows, so
@@ -41,6 +46,23 @@ func (s *Client) awaitUnblocked() {
 		}
 	}
 	s.setBlocked("")
+}
+
+// IsAlarm reports whether a write was refused because of a resource alarm.
+func IsAlarm(err error) bool {
+	return errors.Is(err, broker.ErrDiskFull) || errors.Is(err, broker.ErrMemoryLow)
+}
+
+// AfterAlarms runs a write that a protocol makes for a publish. While a resource alarm refuses the write, the client
+// waits as it would for the publish, and the write is repeated. The poller must not call it.
+func (s *Client) AfterAlarms(write func() error) error {
+	for {
+		err := write()
+		if !IsAlarm(err) || !s.waitForAlarm() { // the alarm may be another node's, which awaitUnblocked does not see
+			return err
+		}
+		s.awaitUnblocked()
+	}
 }
 
 // pauseForAlarm is awaitUnblocked for a message that is in no batch yet.

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/dedup"
 )
 
 // batch holds messages of one channel that are all routed to the same queues.
@@ -45,7 +46,8 @@ func (s *Server) newBatch() *batch {
 func (ch *Channel) newBatchFor(targets []*queues.Queue, f queues.BatchInfo) *batch {
 	b := ch.server.newBatch()
 	b.ch, b.Targets, b.Info, b.spans = ch, targets, f, b.spans[:0]
-	b.single = slices.ContainsFunc(targets, (*queues.Queue).Refuses)
+	b.Conditions.DedupKey = ch.content.dedupKey // which applies to a whole batch
+	b.single = b.hasKey() || slices.ContainsFunc(targets, (*queues.Queue).Refuses)
 	b.Info.Bytes, b.limit, b.whole, b.mandatory = 0, math.MaxInt, false, ch.content.mandatory
 	for _, q := range targets {
 		b.limit = min(b.limit, q.Partition().MaxPublishBytes())
@@ -54,6 +56,8 @@ func (ch *Channel) newBatchFor(targets []*queues.Queue, f queues.BatchInfo) *bat
 	b.builder.Reset(record.Template(record.None))
 	return b
 }
+
+func (b *batch) hasKey() bool { return b.Conditions.DedupKey != dedup.Key{} }
 
 // newWholeBatch is newBatchFor for the channel's message, given all of its queues.
 func (ch *Channel) newWholeBatch(targets []*queues.Queue, f queues.BatchInfo) *batch {
@@ -84,7 +88,7 @@ func (b *batch) add(ch *Channel, body []byte) bool {
 // accepts reports whether the channel's message for these queues and with this BatchInfo can join the batch.
 func (b *batch) accepts(queues []*queues.Queue, f queues.BatchInfo) bool {
 	g := &b.Info
-	return !b.single && b.mandatory == b.ch.content.mandatory &&
+	return !b.single && b.mandatory == b.ch.content.mandatory && b.ch.content.dedupKey == dedup.Key{} &&
 		f.Priority == g.Priority && f.Expires == g.Expires && f.TTL == g.TTL && f.Delay == g.Delay &&
 		len(queues) == len(b.Targets) && (&queues[0] == &b.Targets[0] || slices.Equal(queues, b.Targets))
 }
@@ -243,7 +247,8 @@ func (ch *Channel) submit(b *batch, mayPark bool) bool {
 			return false
 		}
 		ch.help()
-		if !ch.awaitAccepting() {
+		// Nothing announces that the node has room for deduplication keys again, so a batch with one polls.
+		if !ch.awaitAccepting() || b.hasKey() && !ch.waitForAlarm() {
 			b.finish()
 			ch.server.recycle(b)
 			return true
@@ -280,7 +285,7 @@ func (b *batch) done() {
 
 // isBackPressure reports whether a publish was refused because there is no room for it now.
 func isBackPressure(err error) bool {
-	return errors.Is(err, broker.ErrBusy) || errors.Is(err, broker.ErrDiskFull) || errors.Is(err, broker.ErrMemoryLow)
+	return errors.Is(err, broker.ErrBusy) || IsAlarm(err)
 }
 
 // finish confirms the batch or fails the channel, according to the result.

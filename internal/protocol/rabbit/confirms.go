@@ -152,7 +152,25 @@ func (c *confirms) appendTo(b []byte) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queued = false
-	for !c.ended && c.head < len(c.spans) && c.spans[c.head].outcome != pending {
+	if c.ended {
+		return b
+	}
+	return c.appendLocked(b)
+}
+
+// ReportLateConfirms passes the protocol the outcomes that have become known after the channel was released. They
+// reach no client. It must follow AwaitPending.
+func (ch *Channel) ReportLateConfirms() {
+	c := &ch.confirms
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ch.closing {
+		c.appendLocked(nil)
+	}
+}
+
+func (c *confirms) appendLocked(b []byte) []byte {
+	for c.head < len(c.spans) && c.spans[c.head].outcome != pending {
 		f, reason, first := c.spans[c.head].outcome, c.spans[c.head].reason, c.lastConfirmed+1
 		var last, n uint64
 		for c.head < len(c.spans) && (c.spans[c.head].outcome == f || c.spans[c.head].outcome == returnedAcked) {

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dedup"
 )
 
 // A protocol publishes a message with Route, followed by one of three sequences:
@@ -35,11 +36,12 @@ type content struct {
 	in, out   int64
 	count     *exchangeCount
 	mandatory bool
-	kept      bool   // see Channel.Kept
-	size      int    // of the body
-	body      []byte // received so far, if it spans several frames
-	buffer    []byte // backing array of a large body, with room to encode the batch in place; else nil
-	reserved  int    // bytes of the memory budget; see input.go
+	kept      bool      // see Channel.Kept
+	dedupKey  dedup.Key // see Channel.Once
+	size      int       // of the body
+	body      []byte    // received so far, if it spans several frames
+	buffer    []byte    // backing array of a large body, with room to encode the batch in place; else nil
+	reserved  int       // bytes of the memory budget; see input.go
 }
 
 // with returns the message with its body. It is valid until Discard.
@@ -59,7 +61,12 @@ func (ch *Channel) Route(exchange, key []byte, mandatory bool) {
 	c := &ch.content
 	c.Exchange = appendClean(c.Exchange[:0], exchange)
 	c.Key, c.mandatory, c.kept = append(c.Key[:0], key...), mandatory, false
+	c.dedupKey = dedup.Key{}
 }
+
+// Once says, after Route, that a queue skips the message if it has accepted one with that key within dedup.KeyWindowMs.
+// The zero key has no effect.
+func (ch *Channel) Once(key dedup.Key) { ch.content.dedupKey = key }
 
 // Kept says, after Route, that the protocol has stored the message itself, so it is not dropped if it has no queue.
 func (ch *Channel) Kept() { ch.content.kept = true }

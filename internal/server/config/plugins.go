@@ -57,6 +57,7 @@ type MQTT struct {
 	DotsSeparate     bool
 	MaxSessionExpiry time.Duration
 	MaxPacketSize    Size
+	MaxInFlight      int
 }
 
 func (m *MQTT) setDefaults() {
@@ -64,6 +65,7 @@ func (m *MQTT) setDefaults() {
 	m.Exchange = "amq.topic"
 	m.MaxSessionExpiry = 24 * time.Hour
 	m.MaxPacketSize = 16 << 20
+	m.MaxInFlight = 128
 }
 
 func (m *MQTT) check() error { return m.checkAs("mqtt") }
@@ -87,6 +89,10 @@ func (*MQTT) settings() []setting {
 		{
 			"mqtt.max-packet-size", "largest packet that MQTT clients may send",
 			func(c *Config) any { return &c.MQTT.MaxPacketSize }, sizeBetween(1<<10, 128<<20),
+		},
+		{
+			"mqtt.max-in-flight", "most unacknowledged deliveries of a connection; a client's Receive Maximum can lower it (RabbitMQ: mqtt.prefetch)",
+			func(c *Config) any { return &c.MQTT.MaxInFlight }, between(1, 65535),
 		},
 	}...)
 }

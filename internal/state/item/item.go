@@ -20,6 +20,8 @@ const (
 	// MaxNameLen bounds each part of a key, MaxValue the value, in bytes.
 	MaxNameLen = 4 << 10
 	MaxValue   = 512 << 10
+	// MaxLargeValue bounds the value of a Put with Large, in bytes.
+	MaxLargeValue = 5 << 20
 
 	// Overhead is the memory that an item takes beside its key and value, in bytes.
 	Overhead = 256
@@ -210,6 +212,9 @@ type Put struct {
 	Overwrite *Overwrite
 	// Unconditional ignores Was. It excludes the three fields above.
 	Unconditional bool
+	// Large allows a value of MaxLargeValue bytes. It excludes Overwrite, Mirror and KeepMembers, and needs
+	// member.LargeItems.
+	Large bool
 }
 
 // Overwrite lets a Put apply to a client's string whatever its value is, so that the Put cannot starve on a busy
@@ -227,6 +232,8 @@ func (c *Put) ReplacesCopy() bool { return c.Was&copyVersion != 0 }
 // AppendTo appends the logged form (docs/format/item.md).
 func (c *Put) AppendTo(dst []byte) []byte {
 	switch {
+	case c.Large:
+		dst = codec.AppendBool(append(dst, kindLarge), c.Unconditional)
 	case c.Overwrite != nil:
 		dst = codec.AppendBool(codec.AppendVarint(append(dst, kindOverwrite), int64(c.Overwrite.Ends)), c.Overwrite.KeepValue)
 	case c.Unconditional:
@@ -257,14 +264,17 @@ const (
 	kindOverwrite = 9
 
 	kindUnconditional = 10
+	kindLarge         = 11
 )
 
 // DecodePut decodes a command written by AppendTo. It does not retain b.
 func DecodePut(b []byte) (*Put, error) {
 	r := codec.NewReader(b)
-	c := new(Put)
+	c, limit := new(Put), MaxValue
 	switch kind := r.Byte(); kind {
 	case kindPut:
+	case kindLarge:
+		c.Large, c.Unconditional, limit = true, r.Bool(), MaxLargeValue
 	case kindUnconditional:
 		c.Unconditional = true
 	case kindCopy:
@@ -278,7 +288,7 @@ func DecodePut(b []byte) (*Put, error) {
 	}
 	c.Key, c.Was, c.Delete = readKey(&r), r.Uvarint(math.MaxUint64), r.Bool()
 	c.Ends = record.LogTime(r.Varint(0, math.MaxInt64))
-	c.Value = append([]byte{}, r.Bytes(MaxValue)...)
+	c.Value = append([]byte{}, r.Bytes(limit)...)
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a command about items: %w", err)
 	}
@@ -475,7 +485,7 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.removed.Forget(s.last)
 	} else {
 		x := &Item{Version: r.Uvarint(math.MaxUint64), Ends: record.LogTime(r.Varint(0, math.MaxInt64))}
-		x.Value = append([]byte{}, r.Bytes(MaxValue)...)
+		x.Value = append([]byte{}, r.Bytes(MaxLargeValue)...)
 		if x.Version&copyVersion != 0 {
 			x.Mirror = readMirror(&r)
 		}

@@ -32,6 +32,10 @@ const (
 	FitnessReports
 	// CloudBuckets means that the bucket may be one of Azure or Google, which the previous release cannot open.
 	CloudBuckets
+	// LargeItems means that an item's value may have item.MaxLargeValue bytes.
+	LargeItems
+	// MQTTReceipts means that an MQTT session stores the packet identifiers of its messages of QoS 2.
+	MQTTReceipts
 	capabilities
 )
 
@@ -43,6 +47,8 @@ var levels = [capabilities]uint32{
 	LastingSubscriptions: 3,
 	FitnessReports:       5,
 	CloudBuckets:         5,
+	LargeItems:           5,
+	MQTTReceipts:         5,
 }
 
 // Level returns the feature level that brings the capability.

@@ -42,6 +42,13 @@ func RunningAlone(tb testing.TB) (*broker.Broker, *replica.Host) {
 	return new(Cluster).run(tb, 1, nil)
 }
 
+// RunningAtOldestLevel is like RunningAlone, for a node whose upgrade is not finished.
+func RunningAtOldestLevel(tb testing.TB) *broker.Broker {
+	tb.Helper()
+	b, _ := new(Cluster).run(tb, 1, func(o *broker.Options) { o.Level = member.OldestLevel })
+	return b
+}
+
 // RunningOn is like RunningAlone, with its data in fs. Once tb's cleanup has stopped the broker, another can
 // continue from there.
 func RunningOn(tb testing.TB, fs vfs.FS) *broker.Broker {

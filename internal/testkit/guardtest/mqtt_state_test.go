@@ -78,3 +78,23 @@ func TestAnEmptyMQTTSessionKeepsNobodyOut(t *testing.T) {
 		}
 	}
 }
+
+func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
+	n := start(t)
+	c := n.connect(&mqttProtocol, root)
+	setLimit := func(limit string) {
+		if err := n.Set("memory.refuse-above", limit); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setLimit("1MiB")
+	n.until("the alarm is seen", func() bool { return strings.HasPrefix(n.askRedis("XADD "+topic+" * a b"), "-OOM") })
+	if _, err := c.Write(mqttPublish("state", "on", true)); err != nil {
+		t.Fatal(err)
+	}
+	n.until("the publisher is blocked", func() bool { return strings.Contains(n.askHTTP("GET /api/connections", ""), `"state":"blocked"`) })
+	setLimit("4GiB")
+	if answer := mqttAnswer(c, nil); !strings.HasPrefix(answer, "PUBACK 0x10") || n.retainedOn("state") == "" {
+		t.Errorf("the answer is %q", answer)
+	}
+}

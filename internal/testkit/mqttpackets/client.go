@@ -133,13 +133,20 @@ func Connect(m *wire.Connect) []byte {
 	add(m.Will.Retain, 0x20)
 	add(m.User != nil, 0x80, text(m.User))
 	add(m.Password != nil, 0x40, text(m.Password))
-	return packet(0x10, text([]byte(name)), binary.BigEndian.AppendUint16([]byte{byte(m.Version), flags}, m.KeepAlive), rest)
+	level := m.Version
+	if m.Bridge {
+		level |= wire.BridgeBit
+	}
+	return packet(0x10, text([]byte(name)), binary.BigEndian.AppendUint16([]byte{byte(level), flags}, m.KeepAlive), rest)
 }
 
 // Subscribe encodes a SUBSCRIBE for one filter.
 func Subscribe(v wire.Version, filter string, o wire.Options, p wire.Properties) []byte {
 	return packet(0x82, []byte{0, 1}, properties(v, p), text([]byte(filter)), []byte{byte(o)})
 }
+
+// Release encodes a PUBREL.
+func Release(id uint16) []byte { return packet(0x62, binary.BigEndian.AppendUint16(nil, id)) }
 
 // Unsubscribe encodes an UNSUBSCRIBE for one filter.
 func Unsubscribe(v wire.Version, filter string) []byte {

@@ -40,6 +40,7 @@ type Coverage struct {
 	Removals                         int // entries of removal histories that were checked
 	Untrashed                        int // rounds in which a topic and a queue came back from the trash
 	DeviceConnections, Wills         int // of MQTT devices
+	ExactMessages                    int // of QoS 2, which they have completed
 	KeptIfEmpty, DeletedIfEmpty      int // races that a publish, and that a conditional deletion has won
 	Compacted                        int // offsets that readers found compacted away
 	Settled                          int // bytes of settled messages dropped by rewrites
@@ -151,6 +152,7 @@ func (c *Coverage) counters() []counter {
 		{"removals checked", &c.Removals, 0, 0},
 		{"rounds through the trash", &c.Untrashed, 0, 0},
 		{"MQTT connections", &c.DeviceConnections, 0, 0},
+		{"MQTT messages of QoS 2", &c.ExactMessages, 0, 0},
 		{"wills", &c.Wills, 0, 0},
 		{"queues kept by a late message", &c.KeptIfEmpty, 0, 0},
 		{"queues deleted as empty", &c.DeletedIfEmpty, 0, 0},

@@ -15,7 +15,9 @@ import (
 )
 
 // mqttBugs names the scenario that is written to catch each planted bug of MQTT sessions.
-var mqttBugs = map[fault.Bug]string{fault.TakeoverDropsWill: "mqtt-takeover"}
+var mqttBugs = map[fault.Bug]string{
+	fault.TakeoverDropsWill: "mqtt-takeover", fault.ResendGetsNewKey: "mqtt-resume", fault.ReleaseNotSaved: "mqtt-resume",
+}
 
 // OnlyMQTT returns the options with MQTT devices in place of all other clients.
 func (o Options) OnlyMQTT() Options {
@@ -24,7 +26,8 @@ func (o Options) OnlyMQTT() Options {
 }
 
 // device is an MQTT client that keeps moving to a random node. It retains "online N" after its Nth CONNECT, whose will
-// retains "offline N". If its session is persistent, a publisher sends it numbered messages.
+// retains "offline N". If its session is persistent, a publisher sends it numbered messages, and the device itself
+// publishes with QoS 2.
 type device struct {
 	w             *world
 	id            string
@@ -39,6 +42,7 @@ type device struct {
 	sent                 int
 	subscribed           bool
 	ending, ended        bool
+	exact                exactSender
 }
 
 func (w *world) startDevices(stay time.Duration) {
@@ -65,7 +69,7 @@ func (d *device) queue() string { return mqttstore.QueueName(d.id, 1) }
 
 func (d *device) busy() string {
 	if !d.ended {
-		return fmt.Sprintf("%s is locked out, or lacks %d acknowledged messages", d.id, len(d.unreceived))
+		return fmt.Sprintf("%s is locked out, has not finished with QoS 2, or lacks %d acknowledged messages", d.id, len(d.unreceived))
 	}
 	for _, c := range d.connections {
 		switch {
@@ -117,6 +121,7 @@ func (d *device) connect() {
 				}
 				d.online, d.subscribed = c, true
 				w.cover.DeviceConnections++
+				d.sendExact(c)
 				until := w.clock.Mono() + around(w.clients, d.stay)
 				w.when(func() bool { return w.clock.Mono() > until || d.ending || c.closed || c.p.over() }, func() { d.checkStatus(c) })
 			})
@@ -150,7 +155,7 @@ func (d *device) connection(status []byte) *deviceConn {
 
 // disconnect ends a connection normally, breaks it, or leaves it half open.
 func (d *device) disconnect(c *deviceConn) {
-	d.ended = d.ending && len(d.unreceived) == 0
+	d.ended = d.ending && len(d.unreceived) == 0 && d.exact.step == exactIdle
 	switch how := d.w.clients.IntN(3); {
 	case how == 0 || d.ended:
 		c.p.run(func() { c.close(true, func() {}) })
@@ -196,6 +201,7 @@ func (w *world) cutOffDevices() {
 		}
 	})
 	w.expect("devices have moved, and wills were published", func() bool { return w.cover.DeviceConnections > 50 && w.cover.Wills > 20 })
+	w.expect("messages of QoS 2 were completed", func() bool { return w.cover.ExactMessages > 100 })
 }
 
 // killUnderDevices kills one node after the other. Its devices must be back within five seconds.

@@ -74,7 +74,8 @@ func (c *deviceConn) open(done func(error)) {
 				done(cmp.Or(err, broker.ErrClosed))
 				return
 			}
-			b.MQTT.Retain(c, "", &mqttstore.Retained{Topic: d.id + "/status", ClientID: d.id, Payload: fmt.Append(nil, "online ", c.number)}, done)
+			status := &mqttstore.Retained{Topic: d.id + "/status", ClientID: d.id, Payload: fmt.Append(nil, "online ", c.number)}
+			c.declareLog(then(done, func() { b.MQTT.Retain(c, "", status, done) }))
 		})
 	})
 }

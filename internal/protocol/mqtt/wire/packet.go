@@ -49,6 +49,7 @@ func (t Type) String() string {
 const (
 	flagRetain = 1
 	flagQoS1   = 2
+	flagQoS2   = 4
 	flagDup    = 8
 )
 
@@ -86,6 +87,9 @@ func Split(b []byte, limit int) (p Packet, size int, err error) {
 
 // Retains reports whether the packet is a PUBLISH with the RETAIN flag.
 func (p Packet) Retains() bool { return p.Type == TypePublish && p.flags&flagRetain != 0 }
+
+// IsQoS2 reports whether the packet is a PUBLISH of QoS 2.
+func (p Packet) IsQoS2() bool { return p.Type == TypePublish && p.flags&flagQoS2 != 0 }
 
 // open checks the reserved flags (§2.1.3), which version 3.1 does not have, and returns the body's reader.
 func (p Packet) open(v Version) reader {

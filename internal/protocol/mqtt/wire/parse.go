@@ -4,7 +4,9 @@ import "iter"
 
 // Connect is a CONNECT packet (§3.1).
 type Connect struct {
-	Version                  Version
+	Version Version
+	// Bridge is Mosquitto's extension by which a broker says that it forwards messages (try_private).
+	Bridge                   bool
 	CleanStart               bool
 	KeepAlive                uint16 // seconds
 	Properties               Properties
@@ -13,19 +15,22 @@ type Connect struct {
 	Will                     Publish
 }
 
+// BridgeBit is added to the protocol level of a CONNECT with Bridge.
+const BridgeBit Version = 0x80
+
 // Parse reads a CONNECT. After an error, Version is the version in which to answer.
 func (m *Connect) Parse(p Packet) error {
 	const reserved, clean, will, willQoS, willRetain, password, user = 0x01, 0x02, 0x04, 0x18, 0x20, 0x40, 0x80
 	r := p.open(V311)
-	name, v := string(r.text()), Version(r.integer(1))
+	name, level := string(r.text()), Version(r.integer(1))
+	v := level &^ BridgeBit
 	r.require(name == "MQTT" || name == "MQIsdp", Malformed, "the protocol's name is not MQTT")
-	r.require(v >= V31 && v <= V5 && (v == V31) == (name == "MQIsdp"), UnsupportedVersion,
-		"only MQTT 3.1, 3.1.1 and 5 are served; a Mosquitto bridge needs try_private false or bridge_protocol_version mqttv50")
+	r.require(v >= V31 && v <= V5 && (v == V31) == (name == "MQIsdp"), UnsupportedVersion, "only MQTT 3.1, 3.1.1 and 5 are served")
 	if r.err != nil {
 		v = V311
 	}
 	flags := byte(r.integer(1))
-	*m = Connect{Version: v, CleanStart: flags&clean != 0, HasWill: flags&will != 0, KeepAlive: uint16(r.integer(2))}
+	*m = Connect{Version: v, Bridge: level&BridgeBit != 0, CleanStart: flags&clean != 0, HasWill: flags&will != 0, KeepAlive: uint16(r.integer(2))}
 	r.require(flags&reserved == 0 && flags&willQoS != willQoS && (m.HasWill || v == V31 || flags&(willQoS|willRetain) == 0),
 		Malformed, "the connect flags are invalid")
 	m.Properties, m.ClientID = r.properties(v, inConnect), r.text()

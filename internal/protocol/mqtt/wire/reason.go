@@ -29,7 +29,6 @@ const (
 	QuotaExceeded       Reason = 0x97
 	Administrative      Reason = 0x98
 	InvalidPayload      Reason = 0x99
-	UnsupportedQoS      Reason = 0x9b
 	UseAnotherServer    Reason = 0x9c
 )
 
