@@ -1,13 +1,17 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
+	"net"
+	"net/url"
 	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
+	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/polylog-mq/polylog/test/harness"
@@ -64,6 +68,10 @@ func startMeter(t *testing.T, servers map[uint64]*harness.Server, home uint64) *
 	m := &meter{id: fmt.Sprint("meter/", home), store: paho.NewOrderedMemoryStore(), stop: make(chan struct{}), stopped: make(chan struct{})}
 	o := paho.NewClientOptions().SetProtocolVersion(4).SetClientID(m.id).SetCleanSession(false).SetStore(m.store).
 		SetMaxReconnectInterval(time.Second)
+	o.SetCustomOpenConnectionFn(func(address *url.URL, _ paho.ClientOptions) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(t.Context(), "tcp", address.Host)
+		return releaseKeeper{c, m.store}, err
+	})
 	for i := range uint64(3) {
 		o.AddBroker("tcp://" + servers[(home+i)%3+1].Address("mqtt"))
 	}
@@ -83,6 +91,20 @@ func startMeter(t *testing.T, servers map[uint64]*harness.Server, home uint64) *
 		}
 	}()
 	return m
+}
+
+// releaseKeeper stores each PUBREL that Paho 1.5 sends, which Paho forgets to do. It would otherwise resend the PUBLISH
+// of an identifier that it has released, and the standard makes that a new message (§4.3.3).
+type releaseKeeper struct {
+	net.Conn
+	store paho.Store
+}
+
+func (c releaseKeeper) Write(packet []byte) (int, error) {
+	if p, _ := packets.ReadPacket(bytes.NewReader(packet)); packet[0]>>4 == packets.Pubrel && p != nil {
+		c.store.Put(fmt.Sprint("o.", p.Details().MessageID), p)
+	}
+	return c.Conn.Write(packet)
 }
 
 // checkMeters reads the stream up to a last message of each meter, and counts the others.

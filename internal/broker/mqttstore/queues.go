@@ -125,7 +125,10 @@ func (x *Store) LiftQueueLimit(client shard.Client, tenant, queue string, done f
 	x.setQueueField(client, tenant, queue, func(s *lease.Settings) *int64 { return &s.MaxLength }, -1, done)
 }
 
-func (x *Store) setQueueField(client shard.Client, tenant, queue string, field func(*lease.Settings) *int64, value int64, done func(error)) {
+// settingField chooses a number among a queue's settings.
+type settingField func(*lease.Settings) *int64
+
+func (x *Store) setQueueField(client shard.Client, tenant, queue string, field settingField, value int64, done func(error)) {
 	t := x.queue(tenant, queue)
 	if t == nil {
 		done(&route.NotFoundError{What: "queue", Name: queue, Tenant: shard.TenantKey(tenant)})

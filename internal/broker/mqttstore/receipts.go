@@ -92,7 +92,8 @@ func (s *Session) Receive(id uint16, topic, payload []byte) (r *Receipt, repeate
 	t, checksum := &s.receipts, uint32(xxhash.Sum64(payload)^xxhash.Sum64(topic)>>32)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r = t.byID[id]; r != nil && r.checksum == checksum && (r.stored || r.routed || !fault.On(fault.ResendGetsNewKey)) {
+	r = t.byID[id]
+	if r != nil && r.checksum == checksum && (r.stored || r.routed || !fault.On(fault.ResendGetsNewKey)) {
 		repeated, r.routed = r.stored || r.routed, true
 		return r, repeated
 	}

@@ -67,10 +67,16 @@ func (c *connection) problem(err error, other int) wire.Properties {
 	return c.reasonString(err, other)
 }
 
-// logRefusal logs a refusal after which the connection continues. A client may repeat it with every
-// message, so the lines become ever rarer.
+// logRefusal logs a refusal after which the connection continues.
 func (c *connection) logRefusal(t wire.Type, err error) {
-	if n := c.refusals.Add(1); n <= 8 || n&(n-1) == 0 {
+	if c.mayLog() {
 		c.Post(func() { c.LogRefusal(t.String(), err.Error(), err) })
 	}
+}
+
+// mayLog counts a refusal, and reports whether it gets a line. A client may repeat it with every message, so the
+// lines become ever rarer.
+func (c *connection) mayLog() bool {
+	n := c.refusals.Add(1)
+	return n <= 8 || n&(n-1) == 0
 }

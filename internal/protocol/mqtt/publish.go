@@ -142,7 +142,7 @@ func (c *connection) route(m *staged) error {
 	converted := c.decoder.convert(&m.Publish, c.clientID, c.server.topics, c)
 	ch := c.aim(m.Topic)
 	if m.unretained != nil {
-		c.logRefusal(wire.TypePublish, m.unretained)
+		c.logUnretained(m)
 	} else if m.Retain {
 		ch.Kept()
 	}

@@ -36,8 +36,15 @@ func (c *connection) retain(all []staged) {
 	})
 }
 
-// checkRetained refuses to retain a message that no queue would get.
+// checkRetained refuses to retain a message that no queue would get. If a resource alarm would hold the message back
+// from its queues, it waits here: new subscribers must not get a message that the others may never see.
 func (c *connection) checkRetained(m *staged) error {
+	c.key = c.server.topics.appendKey(c.key[:0], m.Topic)
+	if c.Routable(c.server.exchange, c.key) {
+		if err := c.AwaitPublishing(); err != nil {
+			return err
+		}
+	}
 	ch := c.aim(m.Topic)
 	if len(m.Payload) > c.Broker().MQTT.MaxRetained() { // before Check copies it
 		return cmp.Or(ch.CheckRoute(), ch.CheckSize(len(m.Payload)))
@@ -77,6 +84,14 @@ func (c *connection) writeRetained(all []*staged, value func(*staged) *mqttstore
 		})
 	}
 	writes.Wait()
+}
+
+// logUnretained warns of a message that does not fit. Clients before version 5 learn nothing of it.
+func (c *connection) logUnretained(m *staged) {
+	if c.mayLog() {
+		c.server.opts.Logger.Warn("an MQTT message cannot be retained, and its topic's former retained message is deleted",
+			"vhost", c.Vhost(), "client_id", c.clientID, "bytes", len(m.Payload), "error", m.unretained)
+	}
 }
 
 func doesNotFit(err error) bool {

@@ -2,6 +2,7 @@ package rabbit
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -46,6 +47,18 @@ func (s *Client) awaitUnblocked() {
 		}
 	}
 	s.setBlocked("")
+}
+
+// AwaitPublishing waits like a publish. It fails if the connection ends first, or cannot wait.
+func (s *Client) AwaitPublishing() error {
+	s.awaitUnblocked()
+	switch {
+	case s.phase == Closing:
+		return ErrClosed
+	case s.blocked:
+		return fmt.Errorf("%w: %s", broker.ErrBusy, s.server.blockedBy())
+	}
+	return nil
 }
 
 // IsAlarm reports whether a write was refused because of a resource alarm.

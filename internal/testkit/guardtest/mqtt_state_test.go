@@ -1,6 +1,7 @@
 package guardtest
 
 import (
+	"net"
 	"strings"
 	"testing"
 
@@ -79,9 +80,12 @@ func TestAnEmptyMQTTSessionKeepsNobodyOut(t *testing.T) {
 	}
 }
 
+// One message needs space, and the other replaces one of its size, but has a subscriber.
 func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
 	n := start(t)
-	c := n.connect(&mqttProtocol, root)
+	publishers := map[string]net.Conn{"new": n.connect(&mqttProtocol, root), "replaced": n.connect(&mqttProtocol, root)}
+	n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/amq.topic/q/"+topic, `{"routing_key":"replaced"}`), "201 ")
+	n.ask(&mqttProtocol, publishers["replaced"], mqttPublish("replaced", "old", true))
 	setLimit := func(limit string) {
 		if err := n.Set("memory.refuse-above", limit); err != nil {
 			t.Fatal(err)
@@ -89,12 +93,19 @@ func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
 	}
 	setLimit("1MiB")
 	n.until("the alarm is seen", func() bool { return strings.HasPrefix(n.askRedis("XADD "+topic+" * a b"), "-OOM") })
-	if _, err := c.Write(mqttPublish("state", "on", true)); err != nil {
-		t.Fatal(err)
+	for name, c := range publishers {
+		if _, err := c.Write(mqttPublish(name, "now", true)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	n.until("the publisher is blocked", func() bool { return strings.Contains(n.askHTTP("GET /api/connections", ""), `"state":"blocked"`) })
+	n.until("the publishers are blocked", func() bool { return strings.Count(n.askHTTP("GET /api/connections", ""), `"state":"blocked"`) == 2 })
+	if got := n.retainedOn("replaced"); strings.Contains(got, "now") {
+		t.Errorf("%q is retained before it can be routed", got)
+	}
 	setLimit("4GiB")
-	if answer := mqttAnswer(c, nil); !strings.HasPrefix(answer, "PUBACK 0x10") || n.retainedOn("state") == "" {
-		t.Errorf("the answer is %q", answer)
+	for name, c := range publishers {
+		if answer := mqttAnswer(c, nil); !strings.HasPrefix(answer, "PUBACK") || !strings.Contains(n.retainedOn(name), "now") {
+			t.Errorf("%s: the answer is %q", name, answer)
+		}
 	}
 }

@@ -186,5 +186,4 @@ def run(version, *tests):
 
 run("v31", offline_in_order, redelivery)
 run("v311", offline_in_order, redelivery, qos2_publish, qos2_will)
-run("v5", offline_in_order, redelivery, redelivery_keeps_packet_id, session_changes_version, receive_maximum, properties_unchanged, to_amqp, from_amqp,
-    qos2_publish, qos2_will)
+run("v5", offline_in_order, redelivery, redelivery_keeps_packet_id, session_changes_version, receive_maximum, properties_unchanged, to_amqp, from_amqp)

@@ -30,7 +30,8 @@ func (m *Connect) Parse(p Packet) error {
 		v = V311
 	}
 	flags := byte(r.integer(1))
-	*m = Connect{Version: v, Bridge: level&BridgeBit != 0, CleanStart: flags&clean != 0, HasWill: flags&will != 0, KeepAlive: uint16(r.integer(2))}
+	*m = Connect{Version: v, Bridge: level&BridgeBit != 0, CleanStart: flags&clean != 0, HasWill: flags&will != 0}
+	m.KeepAlive = uint16(r.integer(2))
 	r.require(flags&reserved == 0 && flags&willQoS != willQoS && (m.HasWill || v == V31 || flags&(willQoS|willRetain) == 0),
 		Malformed, "the connect flags are invalid")
 	m.Properties, m.ClientID = r.properties(v, inConnect), r.text()
