@@ -345,5 +345,9 @@ cover: ## lines of store, replica and state that tests and simulator run togethe
 	@$(GO) tool covdata textfmt -i=bin/cover -o bin/cover.txt
 	@$(GO) tool covdata percent -i=bin/cover
 
+site: build ## the manual as a static web site, in bin/site
+	rm -rf bin/site
+	./bin/polylog manual --site bin/site
+
 screenshot: build ## retakes the README's picture of the console; needs Chromium
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog README_SCREENSHOT=$(CURDIR)/docs/images/console.png $(GO) test -count=1 -v ./console -run TestScreenshot

@@ -12,6 +12,7 @@ import (
 
 	_ "golang.org/x/crypto/x509roots/fallback" // certificate authorities where the system has none, as in a container of the binary alone
 
+	"github.com/polylog-mq/polylog/docs"
 	"github.com/polylog-mq/polylog/internal/cli"
 	"github.com/polylog-mq/polylog/internal/cli/supervisor"
 )
@@ -40,7 +41,7 @@ func main() {
 	info, _ := debug.ReadBuildInfo()
 	app := &cli.App{
 		Version: release(info), Name: os.Args[0], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(),
-		Restart: restart, DieOfInterrupt: dieOfInterrupt,
+		Manual: docs.Pages, Restart: restart, DieOfInterrupt: dieOfInterrupt,
 	}
 	code := app.Run(ctx, os.Args[1:])
 	stop()

@@ -74,7 +74,7 @@ func (w *RollbackWatch) ReadBeyondEnd(p record.PartitionID, offset record.Offset
 	}
 	w.ends, w.sign.At = nil, now
 	w.sign.Text = fmt.Sprintf("this node may have started on an older copy of its data: a reader has asked for offset %d of partition %d of %q, "+
-		"which ended at %d. If so, offsets are assigned again, and the readers of all topics must be moved back; see docs/operate/recovery.md",
+		"which ended at %d. If so, offsets are assigned again, and the readers of all topics must be moved back; see 'polylog manual operate/recovery'",
 		offset, at.number, at.topic, at.end)
 	return w.sign.Text
 }

@@ -389,7 +389,7 @@ func (r *repairer) giveUp(j *repairJob, err error) {
 	}
 	last := r.failed[j.bad]
 	if last.pause == 0 && !errors.Is(err, store.ErrConflict) {
-		r.host.logger.Warn("damaged records cannot be repaired at present: keep the data of all nodes, start those that are down, and see docs/operate/damage.md",
+		r.host.logger.Warn("damaged records cannot be repaired at present: keep the data of all nodes, start those that are down, and see 'polylog manual operate/damage'",
 			"shard", uint32(j.g.id), "of", r.Describe(j.bad.Partition), "first", int64(j.bad.First), "last", int64(j.bad.Last), "reason", err)
 	}
 	pause := min(max(2*last.pause, minRepairPause), maxRepairPause)

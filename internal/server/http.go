@@ -27,7 +27,7 @@ func (s *Server) serveHTTP() {
 	if len(s.of(protocolHTTP)) == 0 {
 		return
 	}
-	s.http = s.newHTTPServer(web.New(s))
+	s.http = s.newHTTPServer(web.WithManual(s.opts.Manual, s.Version(), web.New(s)))
 	s.shedder.EndKeepAlives(s.http)
 	s.accept(protocolHTTP, func(l listener) error { return s.http.Serve(l) })
 }

@@ -75,7 +75,7 @@ func refuseData(dir string, err error) error {
 	case syserr.Is(err, syscall.ENOTDIR), nowhere:
 		r.Way = "no folder can be made there; choose another with --data-dir"
 	default:
-		r.Way = "nothing was changed; see docs/operate/damage.md before touching the folder"
+		r.Way = "nothing was changed; see 'polylog manual operate/damage' before touching the folder"
 	}
 	return r
 }

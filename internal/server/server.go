@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"os"
@@ -53,6 +54,8 @@ import (
 type Options struct {
 	Config  config.Config
 	Version string
+	// Manual has the pages that the HTTP port shows. Default: none.
+	Manual fs.FS
 	// FS holds the data folder. Default: the machine's.
 	FS vfs.FS
 	// Clock is the time source for all stored data. Default: the system's.

@@ -74,7 +74,7 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 		err = fmt.Errorf("the URL is longer than %d bytes", tier.MaxURLLen)
 	}
 	if err != nil {
-		return o, &Refusal{Setting: "tier.url", Err: err, Way: "check the URL and the credentials against docs/operate/object-storage.md; a prefix may have ASCII letters, digits, '-', '_', '.' and '/'"}
+		return o, &Refusal{Setting: "tier.url", Err: err, Way: "check the URL and the credentials against 'polylog manual operate/object-storage'; a prefix may have ASCII letters, digits, '-', '_', '.' and '/'"}
 	}
 	return o, nil
 }

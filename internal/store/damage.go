@@ -167,7 +167,7 @@ func (s *Store) noteDamage(id checkpoint.FileID, found Damage) {
 		return
 	}
 	s.stats.DamageFound.Add(1)
-	s.o.Logger.Error("stored data is damaged: check this node's disk, and see docs/operate/damage.md",
+	s.o.Logger.Error("stored data is damaged: check this node's disk, and see 'polylog manual operate/damage'",
 		"file", found.Path, "offset", found.Offset, "reason", found.Reason)
 	if notify != nil {
 		notify()

@@ -9,6 +9,7 @@
 //	/v1/management/   rabbitapi
 //	/api/             rabbitapi
 //	/metrics          metrics
+//	/manual/          manual
 //	all other paths   console
 package web
 
@@ -92,5 +93,5 @@ func withSecurityHeaders(h http.Handler) http.Handler {
 // index lists the main paths, for clients that are not browsers.
 func index(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	fmt.Fprint(w, "Polylog\n\n/livez    is the process alive\n/readyz   may clients be sent here\n/healthz  disk, memory, cluster, backup, certificates, lag, dead letters\n/metrics  for Prometheus; /metrics/per-object has each queue, partition and group\n/v1/node  what this node is\n/v1/...   the HTTP API, described by /v1/openapi.yaml\n/api/     RabbitMQ's management API\n")
+	fmt.Fprint(w, "Polylog\n\n/livez    is the process alive\n/readyz   may clients be sent here\n/healthz  disk, memory, cluster, backup, certificates, lag, dead letters\n/metrics  for Prometheus; /metrics/per-object has each queue, partition and group\n/v1/node  what this node is\n/v1/...   the HTTP API, described by /v1/openapi.yaml\n/api/     RabbitMQ's management API\n/manual/  the manual\n")
 }

@@ -23,7 +23,7 @@
     return [...new Set(found)];
   },
 
-  // links lists the URLs of the page's links and of its forms that only read.
+  // links lists the URLs of the page's links and of its forms that only read. The manual has its own test.
   links() {
     const forms = [...document.forms].filter((f) => f.method === "get").map((f) => {
       const to = new URL(f.getAttribute("action") ?? "", location.href);
@@ -31,7 +31,7 @@
       return to.href;
     });
     const anchors = [...document.querySelectorAll("a[href]")].map((a) => new URL(a.getAttribute("href"), location.href).href);
-    return [...anchors, ...forms].filter((url) => url.startsWith(location.origin)).map((url) => url.split("#")[0]);
+    return [...anchors, ...forms].filter((url) => url.startsWith(location.origin) && !url.startsWith(location.origin + "/manual/")).map((url) => url.split("#")[0]);
   },
 
   // dialogs lists the ids of the dialogs that the page's buttons open.

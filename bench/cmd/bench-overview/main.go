@@ -1,4 +1,4 @@
-// Command bench-overview draws results/overview.svg, the plot in the manual, from the published
+// Command bench-overview draws docs/images/performance.svg, the manual's plot, from the published
 // results. It measures nothing.
 package main
 
@@ -41,5 +41,5 @@ var picks = []report.Pick{
 func main() {
 	svg, err := report.Overview("results", picks)
 	runner.ExitOn(err)
-	runner.ExitOn(os.WriteFile("results/overview.svg", []byte(svg), 0o644))
+	runner.ExitOn(os.WriteFile("../docs/images/performance.svg", []byte(svg), 0o644))
 }

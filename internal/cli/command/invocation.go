@@ -2,6 +2,7 @@ package command
 
 import (
 	"io"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"time"
@@ -21,6 +22,8 @@ type Invocation struct {
 	Err  io.Writer
 	// Environ holds the environment as "NAME=value".
 	Environ []string
+	// Manual has the pages of the manual. It may be nil.
+	Manual fs.FS
 	// Restart replaces the process with a new run of the same command, and returns only if that
 	// fails. It may be nil.
 	Restart func() error

@@ -12,5 +12,5 @@ type app struct{ *command.Invocation }
 // Commands returns the commands that the help lists under "This command line".
 func Commands(inv *command.Invocation) []*cobra.Command {
 	a := &app{inv}
-	return []*cobra.Command{a.profileCommand(), a.versionCommand()}
+	return []*cobra.Command{a.manualCommand(), a.profileCommand(), a.versionCommand()}
 }

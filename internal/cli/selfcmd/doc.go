@@ -1,2 +1,2 @@
-// Package selfcmd has the commands about the command line itself: profile and version.
+// Package selfcmd has the commands about the command line itself: manual, profile and version.
 package selfcmd

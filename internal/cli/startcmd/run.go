@@ -58,7 +58,8 @@ func (a *app) runCommand() *cobra.Command {
 // folder. It is embedded, so that the command does not inherit a server's umask.
 func (a *app) temporaryOptions(c *config.Config, log io.Writer) server.Options {
 	return server.Options{
-		Config: *c, Version: a.Version, FS: vfs.NewMem(), Embedded: true, Logger: (&command.Invocation{Err: log}).Logger(c),
+		Config: *c, Version: a.Version, Manual: a.Manual, FS: vfs.NewMem(), Embedded: true,
+		Logger:  (&command.Invocation{Err: log}).Logger(c),
 		Prepare: func(s *server.Server) error { return importAll(s, c.Definitions) },
 	}
 }

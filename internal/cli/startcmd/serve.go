@@ -71,7 +71,7 @@ func (a *app) serve(ctx context.Context, loaded *config.Loaded, queue *logqueue.
 		log.Warn(w)
 	}
 	defer ignoreHangups(log)()
-	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log, LogQueue: queue}
+	opts := server.Options{Config: loaded.Config, Version: a.Version, Manual: a.Manual, Logger: log, LogQueue: queue}
 	opts.Prepare = func(s *server.Server) error { return a.prepare(s, loaded.Definitions) }
 	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {

@@ -27,7 +27,7 @@ import (
 //  4. It asks again, and the member admits the successor as its replacement.
 //  5. It moves the data aside, and stores the successor's identity in place of its own.
 
-const cannotRebuild = "this damaged node cannot be rebuilt yet: keep the data of all nodes, start those that are down, and see docs/operate/damage.md"
+const cannotRebuild = "this damaged node cannot be rebuilt yet: keep the data of all nodes, start those that are down, and see 'polylog manual operate/damage'"
 
 // CheckedStore is the store of a running node. *store.Store implements it.
 type CheckedStore interface {

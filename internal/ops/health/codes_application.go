@@ -208,7 +208,7 @@ var applicationCodes = []Entry{
 	{
 		OffsetsReused, on(Node), "losses", Warning, loss,
 		"A single node may have started on an older copy of its data.",
-		"If so, move the readers of all topics back; see docs/operate/recovery.md.",
+		"If so, move the readers of all topics back; see 'polylog manual operate/recovery'.",
 	},
 	{
 		DeadLettersParked, on(Queue, Topic, Group), "dead-letters", Warning, lagging,

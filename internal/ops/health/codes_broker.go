@@ -76,7 +76,7 @@ var brokerCodes = []Entry{
 	{
 		DataUnreadable, on(Node), "disk", Critical, loss,
 		"Damaged records cannot be read.",
-		"Check the disk, and follow docs/operate/damage.md.",
+		"Check the disk, and follow 'polylog manual operate/damage'.",
 	},
 	{
 		DataDamaged, on(Node), "disk", Warning, risk,
@@ -166,7 +166,7 @@ var brokerCodes = []Entry{
 	{
 		RecordsMissing, on(Node), "records", Warning, loss,
 		"A node lacks records that it should have.",
-		"Repair that node as in docs/operate/damage.md.",
+		"Repair that node as in 'polylog manual operate/damage'.",
 	},
 	{
 		TimeUnknown, on(Cluster), "clock", Critical, stopped,

@@ -60,7 +60,7 @@ func (c *round) disk(h shard.Health) (summary string) {
 		c.add(health.DiskLow, c.self, "%s: messages will be refused below %s", free, display.Size(h.FullBelow))
 	}
 	if h.Unreadable {
-		c.add(health.DataUnreadable, c.self, "data in %s is damaged and cannot be read (damaged files: %d); see docs/operate/damage.md",
+		c.add(health.DataUnreadable, c.self, "data in %s is damaged and cannot be read (damaged files: %d); see 'polylog manual operate/damage'",
 			h.FirstDamaged, h.Damaged)
 	} else if h.Damaged > 0 {
 		c.add(health.DataDamaged, c.self, "%s is damaged and is being repaired (damaged files: %d); check the disk", h.FirstDamaged, h.Damaged)

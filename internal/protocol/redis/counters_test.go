@@ -130,7 +130,7 @@ func TestMissingDataTypesAreNamed(t *testing.T) {
 	address, s := serve(t)
 	c := dial(t, address)
 	for command, missing := range map[string]string{"RPUSH": "lists", "hset": "hashes", "SADD": "sets", "FCALL": "Lua"} {
-		c.expect(fmt.Sprintf("-ERR unknown command '%s': Polylog has no %s; see docs/reference/redis.md in Polylog's manual", command, missing), command, "k", "v")
+		c.expect(fmt.Sprintf("-ERR unknown command '%s': Polylog has no %s; see 'polylog manual reference/redis', or /manual/reference/redis.html on the HTTP port", command, missing), command, "k", "v")
 	}
 	if got := c.do("SCRIPT", "LOAD", "return 1"); !strings.Contains(got, "Polylog has no Lua") || !strings.HasSuffix(got, seeManual) {
 		t.Error(got)

@@ -6,7 +6,7 @@ import (
 )
 
 // seeManual ends the error reply for a feature that Polylog lacks.
-const seeManual = "; see docs/reference/redis.md in Polylog's manual"
+const seeManual = "; see 'polylog manual reference/redis', or /manual/reference/redis.html on the HTTP port"
 
 // missingCommands lists the commands of the data types and features that Polylog lacks.
 var missingCommands = map[string][]string{

@@ -28,11 +28,14 @@ type Choice struct{ Lint, Test []Package }
 // linterSettings is the file whose change can make any package fail the linter.
 const linterSettings = ".golangci.yml"
 
+// manualFolder is a package, but the tests of other packages read its pages too.
+const manualFolder = "docs"
+
 // Choose returns what to check after the given files were changed, added or deleted.
 //
 // A package is linted if one of its Go files changed. It is tested if a file in its folder
 // changed, if it imports a package of its module whose code changed, or if one of its tests
-// names a changed file that belongs to no package, such as a page of the manual. A change of
+// names a changed file that belongs to no package or is a page of the manual. A change of
 // go.mod or go.sum counts as a change of all the module's packages.
 //
 // The only errors are those of reading test files from repo.
@@ -77,8 +80,10 @@ func classify(packages []Package, changed []string) changes {
 			c.code[dir] = moduleOf(packages, file) // also if the whole package was deleted
 		}
 		owner := ownerOf(packages, file)
-		if owner == nil {
+		if owner == nil || owner.Dir == manualFolder {
 			c.outside = append(c.outside, namesOf(file)...)
+		}
+		if owner == nil {
 			continue
 		}
 		c.anyFiles[owner.Dir] = true

@@ -16,6 +16,8 @@ func TestChoose(t *testing.T) {
 		{Dir: "store", Module: ".", Imports: []string{"store/wal", "deleted"}},
 		{Dir: "web", Module: ".", Imports: []string{"store"}, Embedded: []string{"web/static/app.js"}, Tests: []string{"web/pages_test.go"}},
 		{Dir: "server", Module: ".", Imports: []string{"web"}},
+		{Dir: "docs", Module: ".", Embedded: []string{"docs/reference/metrics.md"}},
+		{Dir: "cmd", Module: ".", Imports: []string{"docs"}},
 		{Dir: "test/harness", Module: "test", Imports: []string{"store"}},
 		{Dir: "test/helm", Module: "test", Imports: []string{"test/harness"}, Tests: []string{"test/helm/chart_test.go"}},
 	}
@@ -28,12 +30,12 @@ func TestChoose(t *testing.T) {
 		{"store/read.go store/testdata/a.txt", "store", "store web"},
 		{"web/static/app.js", "", "web server"},
 		{"deleted/file.go", "", "store"},
-		{"docs/reference/metrics.md", "", "web"},
-		{"docs/reference/limits.md", "", ""},
+		{"docs/reference/metrics.md", "", "web docs cmd"},
+		{"docs/format/wal.md", "", "docs"},
 		{"packaging/helm/templates/service.yaml", "", "test/helm"},
 		{"test/harness/ports.go", "test/harness", "test/harness test/helm"},
 		{"test/go.sum", "test/harness test/helm", "test/harness test/helm"},
-		{".golangci.yml", "store/wal store web server test/harness test/helm", ""},
+		{".golangci.yml", "store/wal store web server docs cmd test/harness test/helm", ""},
 	} {
 		choice, err := Choose(repo, packages, strings.Fields(c.changed))
 		if lint, test := folders(choice.Lint), folders(choice.Test); err != nil || lint != c.lint || test != c.test {

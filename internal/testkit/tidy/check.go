@@ -43,6 +43,7 @@ func check(pkgs []pkg) []violation {
 			in.noProposals(p.path, f)
 			in.consoleUsesOps(p.path, f)
 			in.systemErrors(p.path, f)
+			in.noPagePaths(p.path, f)
 			in.noInit(f)
 			in.noLeftovers(f)
 		}
@@ -204,6 +205,19 @@ func (in *inspector) systemErrors(pkgPath string, f *file) {
 		if ok && len(call.Args) == 2 && types.ExprString(call.Fun) == "errors.Is" &&
 			strings.HasPrefix(types.ExprString(call.Args[1]), "syscall.E") {
 			in.report(f, call.Pos(), "errors.Is with a constant of syscall is always false on Windows: use syserr.Is")
+		}
+		return true
+	})
+}
+
+// noPagePaths checks that no message names a page by its path in the repository, which a user does not have.
+func (in *inspector) noPagePaths(pkgPath string, f *file) {
+	if f.test || !shipped(pkgPath) {
+		return
+	}
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		if text, ok := n.(*ast.BasicLit); ok && cited.MatchString(text.Value) {
+			in.report(f, text.Pos(), "a message names a page by its path: write 'polylog manual FOLDER/PAGE'")
 		}
 		return true
 	})

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -18,11 +19,16 @@ var (
 	// its anchor.
 	heading = regexp.MustCompile(`(?m)^#+ +(.*)$`)
 	noise   = regexp.MustCompile(`[^\pL\pN _-]`)
-	// cited matches the path of a page and its anchor, as comments and messages name them.
+	// cited matches the path of a page and its anchor, as comments name them.
 	cited = regexp.MustCompile(`\b(docs/[a-z0-9/_-]+\.md)\b(?:#([a-z0-9_-]+))?`)
+	// citedForUsers matches a page of the manual in the binary and its anchor, as a command or as an address.
+	citedForUsers = regexp.MustCompile(`(?:polylog manual |[" ]/?manual/)([a-z]+/[a-z0-9-]+(?:\.\d+)*)(?:\.html)?(?:#([a-z0-9_-]+))?`)
 	// citingFile matches the files whose comments, messages or text can name a page.
 	citingFile = regexp.MustCompile(`\.(go|md|html|js|yaml|tpl|txt|service|sh|py)$|^Makefile$`)
 )
+
+// notEmbedded has the folders that docs/embed.go leaves out.
+var notEmbedded = []string{"docs/adr", "docs/format"}
 
 // deadLinks returns the links in pages, and the paths of pages in any source file, whose file or
 // heading does not exist. External links are not followed.
@@ -91,7 +97,7 @@ func followed(repo fs.FS, from, target, anchor string) string {
 // deadCitations returns the paths in a file's text that name a missing page or heading.
 func deadCitations(repo fs.FS, name, text string) (dead []violation) {
 	for i, line := range strings.Split(text, "\n") {
-		if !strings.Contains(line, "docs/") {
+		if !strings.Contains(line, "docs/") && !strings.Contains(line, "manual") {
 			continue
 		}
 		if path.Ext(name) == ".md" {
@@ -99,6 +105,16 @@ func deadCitations(repo fs.FS, name, text string) (dead []violation) {
 		}
 		for _, m := range cited.FindAllStringSubmatch(line, -1) {
 			if why := followed(repo, "", m[1], m[2]); why != "" {
+				dead = append(dead, violation{name, i + 1, why})
+			}
+		}
+		for _, m := range citedForUsers.FindAllStringSubmatch(line, -1) {
+			page := "docs/" + m[1] + ".md"
+			why := followed(repo, "", page, m[2])
+			if slices.ContainsFunc(notEmbedded, func(folder string) bool { return under(page, folder) }) {
+				why = "the manual in the binary lacks " + page
+			}
+			if why != "" {
 				dead = append(dead, violation{name, i + 1, why})
 			}
 		}

@@ -61,6 +61,8 @@ var layers = []layer{
 	{folder: "internal/cli", order: []string{"kafkaclient sqlscript supervisor", "command", "schemacmd", "startcmd", "*", "."}},
 	{folder: "internal/testkit", order: []string{"buckettest compat cputime crashfs script testlog", "brokertest jobtest sqlnaive", "*"}},
 	{folder: "polylogtest", order: []string{"."}, private: true},
+	// The embedded pages lie above all that has tests to repeat, so that a change of a page repeats none.
+	{folder: "docs", order: []string{"."}},
 	{folder: "cmd", order: []string{"*"}, private: true},
 	{folder: "bench", private: true},
 	{folder: "test", private: true},

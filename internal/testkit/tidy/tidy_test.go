@@ -134,10 +134,13 @@ func checkLinks(t *testing.T, folder string) {
 
 func TestDeadLinks(t *testing.T) {
 	repo := fstest.MapFS{
-		"a.md":      {Data: []byte("# A\n[b](docs/b.md) [c](docs/b.md#it-is-here) [a](#a) [x](https://x.org/y) [d](docs)\n```\n[no](link)\n```\n")},
-		"docs/b.md": {Data: []byte("## It is `here`!\n[a](../a.md)\n[c](c.md)\n[d](#nowhere) [e](../a.md#b)\n")},
-		"s.go":      {Data: []byte("// See docs/b.md#it-is-here.\nconst hint = `see docs/c.md`\n")},
-		"t.html":    {Data: []byte("<p>See docs/b.md#gone.</p>")},
+		"a.md":          {Data: []byte("# A\n[b](docs/b.md) [c](docs/b.md#it-is-here) [a](#a) [x](https://x.org/y) [d](docs)\n```\n[no](link)\n```\n")},
+		"docs/b.md":     {Data: []byte("## It is `here`!\n[a](../a.md)\n[c](c.md)\n[d](#nowhere) [e](../a.md#b)\n")},
+		"s.go":          {Data: []byte("// See docs/b.md#it-is-here.\nconst hint = `see docs/c.md`\n")},
+		"u.go":          {Data: []byte("'polylog manual x/c#c'\n'polylog manual x/d'\n\"manual/x/c.html#d\"\n'polylog manual adr/e'")},
+		"docs/x/c.md":   {Data: []byte("# C\n")},
+		"docs/adr/e.md": {Data: []byte("# E\n")},
+		"t.html":        {Data: []byte("<p>See docs/b.md#gone.</p>")},
 	}
 	dead, err := deadLinks(repo)
 	if err != nil {
@@ -147,7 +150,10 @@ func TestDeadLinks(t *testing.T) {
 		"docs/b.md:4: a link to #nowhere of docs/b.md, which has no such headline " +
 		"docs/b.md:4: a link to #b of a.md, which has no such headline " +
 		"s.go:2: a link to docs/c.md, which does not exist " +
-		"t.html:1: a link to #gone of docs/b.md, which has no such headline]"
+		"t.html:1: a link to #gone of docs/b.md, which has no such headline " +
+		"u.go:2: a link to docs/x/d.md, which does not exist " +
+		"u.go:3: a link to #d of docs/x/c.md, which has no such headline " +
+		"u.go:4: the manual in the binary lacks docs/adr/e.md]"
 	if got := fmt.Sprint(dead); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -241,6 +247,8 @@ var planted = []struct {
 	{"the console takes the broker", "internal/web/console/a.go", doc + "package p\nfunc f() { q.c.node.Broker().Health() }", "only through operations"},
 	{"a test of the console takes the broker", "internal/web/console/a_test.go", doc + "package p\nfunc f() { s.Broker() }", ""},
 	{"a POSIX error", "internal/store/s.go", doc + "package p\nvar full = errors.Is(err, syscall.ENOSPC)", "syserr.Is"},
+	{"a page's path in a message", "internal/store/s.go", doc + `package p; const m = "see docs/operate/damage.md"`, "names a page by its path"},
+	{"the server imports the pages", "internal/server/s.go", doc + `package p; import _ "` + module + `/docs"`, "only downward"},
 	{"init", "internal/store/s.go", doc + "package p\nfunc init() {}", "func init"},
 	{"a method named init", "internal/store/s.go", doc + "package p\ntype T int\nfunc (T) init() {}", ""},
 	{"leftover", "internal/store/s.go", doc + "package p\n// TODO: later", "TODO in a comment"},

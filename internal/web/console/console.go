@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"embed"
+	"io/fs"
 	"net/http"
 
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -20,6 +21,9 @@ type console struct {
 
 //go:embed assets pages
 var files embed.FS
+
+// Files returns the files whose folder "assets" the manual shares with the console.
+func Files() fs.FS { return files }
 
 // New returns the console's handler. It samples statistics for its graphs until the node stops.
 func New(n ops.Node) http.Handler {

@@ -5,6 +5,7 @@
 //	request.go     authentication, authorization and request parameters
 //	frame.go       the common layout: navigation, alarms, live updates
 //	findings.go    the findings of package health, as pages show them
+//	help.go        the links to the manual
 //	history.go     the statistics of the last three hours, in bounded memory
 //	other files    one per page (queues.go) or action (redrive.go)
 //
