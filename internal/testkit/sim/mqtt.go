@@ -207,6 +207,9 @@ func (w *world) cutOffDevices() {
 // killUnderDevices kills one node after the other. Its devices must be back within five seconds.
 func (w *world) killUnderDevices() {
 	w.startDevices(time.Hour)
+	for _, d := range w.devices {
+		d.exact.pause = 40 * time.Millisecond // so that kills hit every step
+	}
 	w.every(12*time.Second, func() {
 		c := w.devices[w.faults.IntN(len(w.devices))].online
 		if w.healed || c == nil {

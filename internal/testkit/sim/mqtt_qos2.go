@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -16,6 +17,8 @@ import (
 // consumers, in which message n must get offset n.
 type exactSender struct {
 	step exactStep
+	// pause bounds the time between two messages. 0 chooses a leisurely default.
+	pause time.Duration
 	// number is that of the current message, and began when it was first sent.
 	number record.Offset
 	began  time.Duration
@@ -89,7 +92,7 @@ func (d *device) sendExact(c *deviceConn) {
 				if next == exactIdle {
 					x.number++
 					w.cover.ExactMessages++
-					pause = upTo(w.clients, 40*time.Millisecond)
+					pause = upTo(w.clients, cmp.Or(x.pause, 400*time.Millisecond))
 				}
 				w.after(pause, func() { d.sendExact(c) })
 			})
