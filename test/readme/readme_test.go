@@ -1,4 +1,5 @@
-// Package readme runs the examples of README.md, docs/start and docs/guide against the real binary.
+// Package readme runs the examples of README.md, docs/start and docs/guide against the real binary,
+// and the first example of some reference pages.
 //
 // Every code block of those pages must be of one of these kinds, or be listed in notRun:
 //
@@ -35,15 +36,25 @@ var notRun = map[string][]string{
 	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret"},
 }
 
+// openings has the reference pages of which only the first example is run.
+var openings = []string{
+	"docs/reference/amqp.md", "docs/reference/connectors.md", "docs/reference/http-connectors.md", "docs/reference/kafka.md",
+	"docs/reference/kinesis.md", "docs/reference/management.md", "docs/reference/mirrors.md", "docs/reference/mqtt.md",
+	"docs/reference/redis.md", "docs/reference/s3-sink.md", "docs/reference/sns.md", "docs/reference/sqs.md",
+}
+
 // A reader goes from page to page with one server, so the pages share one, and their names must
 // not clash. They run at the same time, so none can depend on another.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	shared := harness.Start(t, harness.WithMQTT)
-	for _, name := range append(pages(t, "docs/start", "docs/guide"), "README.md") {
+	for _, name := range slices.Concat(pages(t, "docs/start", "docs/guide"), openings, []string{"README.md"}) {
 		t.Run(path.Base(name), func(t *testing.T) {
 			t.Parallel()
 			page := read(t, name)
+			if slices.Contains(openings, name) {
+				page = blockPattern.FindString(page)
+			}
 			examples, err := parse(page, read(t, goExamples), notRun[name])
 			check(t, err)
 			terminal := newTerminal(t, shared, page)

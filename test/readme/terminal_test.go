@@ -25,7 +25,7 @@ var (
 	exportPattern  = regexp.MustCompile(`(?m)^export .*\n`)
 	addressPattern = regexp.MustCompile(`\b(\d+\.\d+\.\d+\.\d+|[a-z][a-z0-9.-]*):\d{4,5}\b`)
 	hostPattern    = regexp.MustCompile(`://(?:[^\s/@]*@)?(\w[\w.:-]*)`)
-	clientPattern  = regexp.MustCompile(`\b(aws|curl|kcat|mosquitto_pub|redis-cli) .*`)
+	clientPattern  = regexp.MustCompile(`\b(aws|curl|kcat|mosquitto_[ps]ub|redis-cli) .*`)
 )
 
 // listeners maps the default addresses, which the pages use, to their protocols.

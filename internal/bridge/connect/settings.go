@@ -70,7 +70,7 @@ func sinkSettings() []plugin.Setting {
 		{Name: offsetResetName, Group: groupCommon, Default: "earliest", Values: []string{"earliest", "latest"}, Doc: "Where to start in a partition that has no offset yet."},
 		{
 			Name: streamFormatName, Group: groupCommon, Default: formatAuto, Values: []string{formatAuto, formatEntry, formatFields, formatStored},
-			Doc: "A record's value: its Redis entry as JSON, an object of that entry's fields, or as it is stored. `auto` is `stored` for topics, Kinesis streams and AMQP messages, and `entry` for the other records of a stream.",
+			Doc: "A Redis entry as JSON, an object of its fields, or the stored value. `auto` is `stored` for topics, Kinesis streams and AMQP messages, and `entry` for a stream's other records.",
 		},
 		{Name: deadLettersName, Group: groupErrors, Doc: "With `errors.tolerance=all`, the topic or queue for skipped records. A missing topic is created."},
 		{
