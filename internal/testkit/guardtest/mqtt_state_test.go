@@ -83,7 +83,7 @@ func TestAnEmptyMQTTSessionKeepsNobodyOut(t *testing.T) {
 // One message needs space, and the other replaces one of its size, but has a subscriber.
 func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
 	n := start(t)
-	publishers := map[string]net.Conn{"new": n.connect(&mqttProtocol, root), "replaced": n.connect(&mqttProtocol, root)}
+	publishers := map[string]*net.TCPConn{"new": n.connect(&mqttProtocol, root), "replaced": n.connect(&mqttProtocol, root)}
 	n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/amq.topic/q/"+topic, `{"routing_key":"replaced"}`), "201 ")
 	n.ask(&mqttProtocol, publishers["replaced"], mqttPublish("replaced", "old", true))
 	setLimit := func(limit string) {
