@@ -26,7 +26,7 @@ func (q *usageQuery) Reply(f *codec.Fields) {
 	codec.Int(f, &q.usage.Objects)
 	codec.Int(f, &q.usage.Bytes)
 	codec.Int(f, &q.usage.Released)
-	codec.List(f, &q.former, shard.AnyLength, codec.Uint)
+	codec.List(f, &q.timelines, shard.AnyLength, codec.Uint)
 }
 
 func (q *usageQuery) Answer(s *shard.Shard, done func(error)) {
@@ -34,8 +34,9 @@ func (q *usageQuery) Answer(s *shard.Shard, done func(error)) {
 		x := s.TierIndex()
 		q.usage.Released = int64(x.ReleasedCount())
 		for _, p := range x.Partitions() {
-			q.add(x.Objects(p), q.present)
+			q.add(x.Objects(p))
 		}
+		q.timelines = q.former(q.present)
 		return nil
 	})
 }

@@ -74,7 +74,7 @@ func (t *Tiers) status(withRemote bool) Status {
 			sum = &last.summary
 		}
 		u := &sum.usage
-		s.Former = append(s.Former, sum.former...)
+		s.Former = append(s.Former, sum.former(s.Timeline)...)
 		s.Usage = Usage{s.Objects + u.Objects, s.Bytes + u.Bytes, s.Released + u.Released, s.WaitingBytes + u.WaitingBytes}
 	}
 	t.mu.Lock()

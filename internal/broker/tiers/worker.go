@@ -37,21 +37,25 @@ type summary struct {
 	usage Usage
 	// evictable lists the partitions with tiered records that this node may evict.
 	evictable []*shard.Partition
-	// former lists the earlier timelines that hold live objects.
-	former []uint64
+	// timelines lists the timelines that hold live objects. It includes the present one, because the
+	// cluster may leave that before the next round.
+	timelines []uint64
 }
 
-// add counts a partition's objects. Those of the present timeline come last.
-func (s *summary) add(objects []tier.Object, present uint64) {
+// add counts a partition's objects.
+func (s *summary) add(objects []tier.Object) {
 	s.usage.Objects += int64(len(objects))
 	for i := range objects {
 		s.usage.Bytes += int64(objects[i].Size)
-	}
-	for i := 0; i < len(objects) && objects[i].Timeline != present; i++ {
-		if !slices.Contains(s.former, objects[i].Timeline) {
-			s.former = append(s.former, objects[i].Timeline)
+		if !slices.Contains(s.timelines, objects[i].Timeline) {
+			s.timelines = append(s.timelines, objects[i].Timeline)
 		}
 	}
+}
+
+// former returns the timelines that hold live objects, apart from the present one.
+func (s *summary) former(present uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(s.timelines), func(id uint64) bool { return id == present })
 }
 
 // conditions are the facts about the node that all rounds of one tick share. They are immutable.
@@ -130,7 +134,7 @@ func (w *worker) round() {
 		if leads && !p.Deleted() {
 			sum.usage.WaitingBytes += w.considerUpload(p, how)
 		}
-		sum.add(objects, setting.Timeline)
+		sum.add(objects)
 		if w.evict(p, how) {
 			sum.evictable = append(sum.evictable, p)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	state "github.com/polylog-mq/polylog/internal/state/backup"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
@@ -124,6 +125,25 @@ func TestTakeOverDeletesOnlyAfterResume(t *testing.T) {
 	disowned, former := n.backup.Status().Disowned, n.Tiers.Status().Former
 	if !slices.Contains(disowned, id) || !slices.Contains(former, id) {
 		t.Errorf("the old cluster has lost the timelines %x, and has objects in %x", disowned, former)
+	}
+}
+
+// Health warns of a lost timeline only if the timeline is listed as one that holds live objects.
+func TestALeftTimelineIsListedAtOnce(t *testing.T) {
+	w, n := startTiered(t)
+	n.cut()
+	id := n.timeline()
+	w.advance(2 * time.Second)
+	if former := n.Tiers.Status().Former; len(former) > 0 {
+		t.Fatalf("the cluster has the timeline %x, and objects in the earlier ones %x", id, former)
+	}
+	s := n.Metadata.Backup()
+	w.await(func(done func(error)) {
+		leave := &state.Begin{Generation: s.Generation, Sequence: s.Sequence, URL: s.URL, Timeline: id + 1}
+		n.Metadata.ChangeBackup(leave, func(_ record.Index, err error) { done(err) })
+	})
+	if former := n.Tiers.Status().Former; !slices.Equal(former, []uint64{id}) {
+		t.Errorf("the cluster has left the timeline %x, and has objects in %x", id, former)
 	}
 }
 
