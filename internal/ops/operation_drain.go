@@ -36,7 +36,7 @@ func (op *Operation) drain(ctx context.Context) error {
 		if errors.Is(err, broker.ErrClosed) {
 			return err
 		}
-		err = cmp.Or(err, op.setDrain(ctx, 0))
+		err = cmp.Or(err, op.endDrain(ctx))
 		op.countDrained(before)
 		if complete || err != nil {
 			return err
@@ -52,6 +52,23 @@ func (op *Operation) setDrain(ctx context.Context, below record.Offset) error {
 		s.Drain = queues.Drain{Below: below, To: op.to.Name(), Rate: int32(op.spec.Rate)}
 		return nil
 	})
+}
+
+// endDrain switches the drain off. It waits out a loss of the majority, as followDrain does: giving up
+// would leave the drain on, and report a complete redrive as failed.
+func (op *Operation) endDrain(ctx context.Context) error {
+	err := op.setDrain(ctx, 0)
+	for errors.Is(err, broker.ErrUnavailable) {
+		if err := op.wait(ctx, time.After(drainReportInterval)); err != nil {
+			return err
+		}
+		// The queue's settings may have changed at another node, even to another drain.
+		err = broker.AwaitContext(ctx, func(done func(error)) { op.node.Broker().ReadBarrier(record.MetadataShard, done) })
+		if err == nil && op.from.OwnSettings().Drain.Below == op.end {
+			err = op.setDrain(ctx, 0)
+		}
+	}
+	return err
 }
 
 // followDrain returns when the drain is complete, has failed, or is to be paused or stopped. The
