@@ -45,6 +45,8 @@ type Options struct {
 	// Clock is the time that sessions and long polls are measured by. Default:
 	// the system's.
 	Clock clock.Clock
+	// Scheduler serves Broker.WithTimeout. Default: clock.Goroutines.
+	Scheduler clock.Scheduler
 	// Rand is the source of uuids. Default: crypto/rand.Reader.
 	Rand io.Reader
 	// Logger receives log messages. By default they are discarded.
@@ -120,6 +122,9 @@ const (
 func (o *Options) complete() error {
 	if o.Clock == nil {
 		o.Clock = clock.System()
+	}
+	if o.Scheduler == nil {
+		o.Scheduler = clock.Goroutines{}
 	}
 	if o.Rand == nil {
 		o.Rand = rand.Reader

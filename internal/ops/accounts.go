@@ -24,7 +24,7 @@ func AwaitAccounts(ctx context.Context, b *broker.Broker, parts []*shard.Partiti
 // account sums the accounts that choose takes from some partitions, which the caller has authorized. It returns
 // nil if any of them is unknown, because a partial sum would look like lost messages.
 func (o *Operator) account(ctx context.Context, parts []*shard.Partition, choose func(*shard.Accounts) *removal.Account) *apitypes.Account {
-	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
+	ctx, cancel := o.broker.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
 	all, err := AwaitAccounts(ctx, o.broker, parts, shard.WithHistory)
 	if err != nil || len(parts) == 0 {
@@ -114,11 +114,11 @@ func (o *Operator) GroupAccount(ctx context.Context, g *Group) *apitypes.Account
 }
 
 // stuckDeadLetters says why a queue's dead letters wait, or returns "" if they do not.
-func stuckDeadLetters(ctx context.Context, q *queues.Queue) string {
+func (o *Operator) stuckDeadLetters(ctx context.Context, q *queues.Queue) string {
 	if q.Stats().DeadLettering == 0 {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, RecountTime)
+	ctx, cancel := o.broker.WithTimeout(ctx, RecountTime)
 	defer cancel()
 	r, err := broker.AwaitValueContext(ctx, q.DeadLetterRefusal)
 	if err != nil || r.Reason == nil {

@@ -44,7 +44,7 @@ func (r closeRequest) perform(n Node) bool {
 }
 
 func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
-	ctx, cancel := context.WithTimeout(ctx, ConnectionReportTime)
+	ctx, cancel := n.Broker().WithTimeout(ctx, ConnectionReportTime)
 	defer cancel()
 	for _, p := range n.Protocols() {
 		for _, c := range p.Connections(ctx) {
@@ -64,7 +64,7 @@ func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, rpc.
 		return nil, nil, errNoRole(o.Who)
 	}
 	all := append([]apitypes.Connection{}, localConnections(ctx, o.node)...)
-	ctx, cancel := context.WithTimeout(ctx, 2*ConnectionReportTime)
+	ctx, cancel := o.broker.WithTimeout(ctx, 2*ConnectionReportTime)
 	defer cancel()
 	answers, missing := serviceConnections.AskAll(ctx, o.node.Calls(), rpc.None{})
 	all = append(all, slices.Concat(answers...)...)
@@ -111,7 +111,7 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 // AMQPConnections returns the AMQP connections of all nodes that answer. It serves DescribeHolder, which
 // names only the node of a connection that is missing.
 func AMQPConnections(ctx context.Context, n Node) []rabbit.ConnectionInfo {
-	ctx, cancel := context.WithTimeout(ctx, ConnectionReportTime)
+	ctx, cancel := n.Broker().WithTimeout(ctx, ConnectionReportTime)
 	defer cancel()
 	if s := n.AMQP(); s != nil {
 		all, _ := s.ClusterConnections(ctx)

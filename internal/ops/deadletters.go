@@ -100,7 +100,7 @@ func delayQueues(ctx context.Context, b *broker.Broker, sourcesOf map[*queues.Qu
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
+	ctx, cancel := b.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
 	accounts, _ := AwaitAccounts(ctx, b, parts, shard.CountsOnly)
 	for i, a := range accounts {

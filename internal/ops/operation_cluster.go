@@ -32,7 +32,7 @@ type stateRequest struct{ ID, State string }
 // ServeOperations lets the other nodes of the cluster list and control this node's operations.
 func ServeOperations(n Node) {
 	serviceOperations.Handle(n.Calls(), func(tenant string) ([]apitypes.Operation, bool) {
-		ctx, cancel := context.WithTimeout(context.Background(), operationReportTime/2)
+		ctx, cancel := n.Broker().WithTimeout(context.Background(), operationReportTime/2)
 		defer cancel()
 		return n.Operations().describe(ctx, tenant), true
 	})
@@ -76,7 +76,7 @@ func (all *Operations) setState(r stateRequest) bool {
 // Operations lists the running and recently finished operations of all nodes that answer, on
 // queues that the principal may read, newest first. It also names the other nodes.
 func (o *Operator) Operations(ctx context.Context) ([]apitypes.Operation, rpc.Missing) {
-	ctx, cancel := context.WithTimeout(ctx, operationReportTime)
+	ctx, cancel := o.broker.WithTimeout(ctx, operationReportTime)
 	defer cancel()
 	list := o.node.Operations().describe(ctx, o.Tenant)
 	answers, missing := serviceOperations.AskAll(ctx, o.node.Calls(), o.Tenant)

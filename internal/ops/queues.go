@@ -126,7 +126,7 @@ const RecountTime = time.Second
 
 func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes.Queue, error) {
 	silent := FindSilentOf(ctx, o.broker, q.Partition())
-	brief, cancel := context.WithTimeout(ctx, RecountTime)
+	brief, cancel := o.broker.WithTimeout(ctx, RecountTime)
 	defer cancel()
 	// The effective settings come from this node's replica, which may not have the last change yet.
 	_ = broker.AwaitContext(brief, func(done func(error)) { o.broker.ReadBarrier(q.Partition().Shard(), done) })
@@ -141,7 +141,7 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	}
 	out.AtLeastOnce = q.AtLeastOnce()
 	if !out.Unknown {
-		out.DeadLettersStuck, out.Account = stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)
+		out.DeadLettersStuck, out.Account = o.stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)
 	}
 	ineffective, err := o.SettingWarnings(ctx, q.Topic())
 	if err != nil {

@@ -16,6 +16,11 @@ import (
 // RefreshTimeout bounds how long a read waits for the leaders of the shards.
 const RefreshTimeout = 2 * time.Second
 
+// WithTimeout is Broker.WithTimeout for a front end. The node must have a Broker.
+func WithTimeout(ctx context.Context, n Node, d time.Duration) (context.Context, context.CancelFunc) {
+	return n.Broker().WithTimeout(ctx, d)
+}
+
 // Silent lists, in ascending order, the shards of which this node has no replica and whose leaders
 // have not answered. Their contents are unknown. A list finds them first and then leaves them alone,
 // because each query to one of them would wait for up to 10 s.
@@ -45,7 +50,7 @@ func RefreshShards(ctx context.Context, b *broker.Broker) Silent {
 }
 
 func refresh(ctx context.Context, b *broker.Broker, shards []record.ShardID) (silent Silent) {
-	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
+	ctx, cancel := b.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
 	for i, err := range PassBarriers(ctx, b, shards) {
 		if err != nil && b.Remote(shards[i]) {

@@ -33,7 +33,7 @@ type entry struct {
 // enter establishes the node's identity. The node joins a cluster if its folder is empty and
 // joining is configured, and increments its start counter if it is a member.
 func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
-	f, err := membership.OpenFolder(membership.System(), s.opts.FS, s.opts.Config.Data.Dir)
+	f, err := membership.OpenFolder(membership.System(s.opts.Scheduler), s.opts.FS, s.opts.Config.Data.Dir)
 	if err != nil {
 		return nil, refuseData(s.opts.Config.Data.Dir, err)
 	}

@@ -31,7 +31,7 @@ func MarkForRebuild(opts Options, cause error) (marked bool, err error) {
 // rebuild replaces the node with an empty one if its folder is marked and the cluster agrees.
 func (s *Server) rebuild(ctx context.Context) error {
 	dir := s.opts.Config.Data.Dir
-	if f, _ := membership.OpenFolder(membership.System(), s.opts.FS, dir); f == nil || f.Damage == "" {
+	if f, _ := membership.OpenFolder(membership.System(s.opts.Scheduler), s.opts.FS, dir); f == nil || f.Damage == "" {
 		return nil // an unreadable folder is reported later, when it is opened
 	}
 	err := s.withLockedFolder(func(data *store.Locked, f *membership.Folder) error {
@@ -61,7 +61,7 @@ func (s *Server) withLockedFolder(do func(*store.Locked, *membership.Folder) err
 	if err != nil {
 		return err
 	}
-	f, err := membership.OpenFolder(membership.System(), s.opts.FS, s.opts.Config.Data.Dir)
+	f, err := membership.OpenFolder(membership.System(s.opts.Scheduler), s.opts.FS, s.opts.Config.Data.Dir)
 	if err == nil {
 		err = do(data, f)
 	}

@@ -34,7 +34,7 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 		return 0, refuseData(dir, err)
 	}
 	meta, known := st.Meta()
-	folder, err := membership.OpenFolder(membership.System(), s.opts.FS, dir)
+	folder, err := membership.OpenFolder(membership.System(s.opts.Scheduler), s.opts.FS, dir)
 	if err == nil && (!known || !folder.Member()) {
 		err = &Refusal{
 			Setting: "data.dir",

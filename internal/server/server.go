@@ -57,6 +57,8 @@ type Options struct {
 	FS vfs.FS
 	// Clock is the time source for all stored data. Default: the system's.
 	Clock clock.Clock
+	// Scheduler times the short waits for nodes and shards. Default: clock.Goroutines.
+	Scheduler clock.Scheduler
 	// Logger receives the server's log. Default: discard.
 	Logger *slog.Logger
 	// LogQueue, if not nil, is the queue that Logger writes to. The server only reports its status.
@@ -206,6 +208,9 @@ func prepare(opts Options) *Server {
 	}
 	if opts.Clock == nil {
 		opts.Clock = machineClock()
+	}
+	if opts.Scheduler == nil {
+		opts.Scheduler = clock.Goroutines{}
 	}
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
@@ -359,7 +364,7 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		GroupBytes: broker.DefaultInFlight, MoveRate: int64(c.Cluster.MoveRate),
 	})
 	b, err := broker.Open(broker.Options{
-		Budget: s.Budget(), Authorized: s.opts.Authorized,
+		Budget: s.Budget(), Authorized: s.opts.Authorized, Scheduler: s.opts.Scheduler,
 		Node: node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),

@@ -53,8 +53,9 @@ func (s *Server) close() {
 	if s.members != nil && s.State() != ops.Failed {
 		s.members.Leave()
 	}
-	end := time.Now().Add(drainTime)
-	drain, cancel := context.WithDeadline(context.Background(), end)
+	tasks := s.opts.Scheduler
+	end := tasks.Now().Add(drainTime)
+	drain, cancel := tasks.WithTimeout(context.Background(), drainTime)
 	defer cancel()
 	if b := s.Broker(); b != nil {
 		// Closing a connection does not end a read that waits for the bucket.
@@ -75,10 +76,7 @@ func (s *Server) close() {
 	if b := s.Broker(); b != nil {
 		// Unresponsive clients may have used up drainTime, so give the broker at least
 		// closeTime.
-		if least := time.Now().Add(closeTime); end.Before(least) {
-			end = least
-		}
-		rest, cancel := context.WithDeadline(context.Background(), end)
+		rest, cancel := tasks.WithTimeout(context.Background(), max(end.Sub(tasks.Now()), closeTime))
 		defer cancel()
 		s.closing("the broker", b.Close(rest))
 		if s.State() != ops.Failed && s.host.Checkpoint(rest) != nil {
@@ -92,7 +90,7 @@ func (s *Server) close() {
 		s.host.Stop()
 	}
 	if s.http != nil {
-		rest, cancel := context.WithTimeout(context.Background(), closeTime)
+		rest, cancel := tasks.WithTimeout(context.Background(), closeTime)
 		defer cancel()
 		if s.http.Shutdown(rest) != nil {
 			s.closing("HTTP", s.http.Close())

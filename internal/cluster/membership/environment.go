@@ -43,9 +43,9 @@ type Peers interface {
 }
 
 // System returns the environment of a real process.
-func System() *Environment {
+func System(tasks clock.Scheduler) *Environment {
 	return &Environment{
-		Scheduler: clock.Goroutines{}, Level: member.HighestLevel, Listen: new(net.ListenConfig).Listen,
+		Scheduler: tasks, Level: member.HighestLevel, Listen: new(net.ListenConfig).Listen,
 		NewPeers: func(o transport.Options) Peers { return transport.New(o) },
 		Apply: func(ctx context.Context, a *transport.Applicant, address string) (*transport.Admission, error) {
 			return a.Join(ctx, address)

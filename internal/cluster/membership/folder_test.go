@@ -10,13 +10,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 func open(t *testing.T, fs vfs.FS) *Folder {
 	t.Helper()
-	f, err := OpenFolder(System(), fs, "data")
+	f, err := OpenFolder(System(clock.Goroutines{}), fs, "data")
 	if err != nil {
 		t.Fatal(err)
 	}

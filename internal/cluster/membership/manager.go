@@ -218,7 +218,7 @@ func New(o Options) *Manager {
 	m.meters, m.o.Load = map[record.ShardID]*meter{}, cmp.Or(o.Load, defaultLoadRules)
 	m.Peers = m.env.NewPeers(transport.Options{
 		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: m.env.Level, Secret: o.Secret,
-		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
+		Refused: m.turnAway, Seeds: o.Addresses.Seeds, Clock: o.Clock,
 	})
 	atomicptr.Store(&m.diverged, new(o.Folder.DivergedNodes))
 	surveyService.Handle(o.Calls, m.serveSurvey)

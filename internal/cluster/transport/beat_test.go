@@ -21,7 +21,7 @@ func TestHeartbeatsOfANodeCoincide(t *testing.T) {
 		{urgent, 501 * time.Millisecond, time.Second},
 	} {
 		l := &link{p: p, queue: newQueue(c.class)}
-		if got := c.now + l.untilBeat(p.silence.began.Add(c.now)); got != c.next {
+		if got := c.now + l.untilBeat(p.began.Add(c.now)); got != c.next {
 			t.Errorf("%v at %v: the next heartbeat is at %v, want %v", c.class, c.now, got, c.next)
 		}
 	}

@@ -182,7 +182,7 @@ func (l *link) untilBeat(now time.Time) time.Duration {
 	if l.queue.class == work {
 		every = workBeatEvery
 	}
-	return every - now.Sub(l.p.silence.began)%every
+	return every - now.Sub(l.p.began)%every
 }
 
 // errOverrun closes a work connection that has dropped a message, because senders resend their

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/lib/syserr"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -50,12 +51,14 @@ type Gate interface {
 	Admit(ctx context.Context, r *Request) (*Admission, error)
 }
 
-// Options holds the dependencies of Peers. All but Gate, Secret and Seeds are required.
+// Options holds the dependencies of Peers. All but Clock, Gate, Secret and Seeds are required.
 type Options struct {
 	Logger *slog.Logger
 	Host   Host
 	Worker Worker
 	Gate   Gate
+	// Clock measures how long connections are silent. Default: the system's.
+	Clock clock.Clock
 	// Members returns the members as far as this node knows them.
 	Members func() *member.Snapshot
 	// Level is the highest feature level that this program supports.
@@ -116,7 +119,8 @@ type Peers struct {
 	end         context.CancelFunc
 	running     sync.WaitGroup
 	screen      *mismatch.Screen
-	silence     silence // of all work connections together
+	began       time.Time // the origin of the links' heartbeats
+	silence     silence   // of all work connections together
 
 	known atomicptr.Pointer[map[record.NodeID]*peer] // copy-on-write
 	mu    sync.Mutex                                 // guards stores to p.known, and the fields below
@@ -139,6 +143,9 @@ type peer struct {
 
 // New returns a Peers that knows no other nodes.
 func New(o Options) *Peers {
+	if o.Clock == nil {
+		o.Clock = clock.System()
+	}
 	p := &Peers{
 		o:           o,
 		pingTimeout: answerTime,
@@ -147,7 +154,7 @@ func New(o Options) *Peers {
 		pasts:       map[record.NodeID]*past{},
 		complaints:  map[string]time.Time{},
 	}
-	p.outsiders, p.silence.began = map[Outsider]time.Time{}, time.Now()
+	p.outsiders, p.began = map[Outsider]time.Time{}, time.Now()
 	p.screen = mismatch.NewScreen(mismatch.Peer, o.Logger)
 	p.ctx, p.end = context.WithCancel(context.Background())
 	atomicptr.Store(&p.known, &map[record.NodeID]*peer{})

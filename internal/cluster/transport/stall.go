@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -19,8 +20,8 @@ var errStalled = errors.New("it was stalled, so its messages may be out of date"
 // reconnecting, the sender resends the commands that are still needed.
 type stallGuard struct {
 	from  io.Reader
-	began time.Time
-	heard atomic.Int64 // time of the latest read, relative to g.began
+	clock clock.Clock
+	heard atomic.Int64 // monotonic time of the latest read
 	// onRead is called with the preceding gap before the bytes of a read are returned.
 	onRead func(gap time.Duration)
 }
@@ -28,25 +29,26 @@ type stallGuard struct {
 // newStallGuard returns the guard of an inbound work connection. Shorter gaps than stallTime are
 // reported to the Worker.
 func (p *Peers) newStallGuard(node record.NodeID, from io.Reader) *stallGuard {
-	return &stallGuard{from: from, began: time.Now(), onRead: func(gap time.Duration) {
-		p.silence.end()
+	g := &stallGuard{from: from, clock: p.o.Clock, onRead: func(gap time.Duration) {
+		p.silence.end(p.o.Clock.Mono())
 		if gap > lateTime {
 			p.o.Worker.Stalled(node)
 		}
 	}}
+	g.heard.Store(int64(g.clock.Mono()))
+	return g
 }
 
-// silence tracks the gaps in which no node was heard. Its times are relative to s.began, and 0
+// silence tracks the gaps in which no node was heard. Its times are monotonic, and 0
 // until the event first happens.
 type silence struct {
-	began   time.Time
 	heard   atomic.Int64 // time of the latest read
 	resumed atomic.Int64 // time of the latest read that followed a gap of lateTime
 }
 
-// end records a read.
-func (s *silence) end() {
-	now := int64(time.Since(s.began))
+// end records a read at the given time.
+func (s *silence) end(at time.Duration) {
+	now := int64(at)
 	if heard := s.heard.Load(); heard != 0 && now-heard > int64(lateTime) {
 		s.resumed.Store(now)
 	}
@@ -61,13 +63,13 @@ func (p *Peers) Interrupted() bool {
 	if heard == 0 {
 		return false
 	}
-	now, resumed := time.Since(s.began), time.Duration(s.resumed.Load())
+	now, resumed := p.o.Clock.Mono(), time.Duration(s.resumed.Load())
 	return now-heard > lateTime && now-heard <= stallTime || resumed != 0 && now-resumed <= stallTime
 }
 
 // quiet returns the time since the latest read. Any goroutine may call it.
 func (g *stallGuard) quiet() time.Duration {
-	return time.Since(g.began) - time.Duration(g.heard.Load())
+	return g.clock.Mono() - time.Duration(g.heard.Load())
 }
 
 // Read implements io.Reader.
@@ -80,7 +82,7 @@ func (g *stallGuard) Read(b []byte) (int, error) {
 	if n > 0 {
 		g.onRead(gap)
 	}
-	g.heard.Store(int64(time.Since(g.began)))
+	g.heard.Store(int64(g.clock.Mono()))
 	return n, err
 }
 

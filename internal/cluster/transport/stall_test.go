@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -18,10 +19,10 @@ func (r *stallRecorder) Stalled(node record.NodeID) { r.stalled = append(r.stall
 
 func TestShortGapIsReportedAndItsBytesAreDelivered(t *testing.T) {
 	worker := &stallRecorder{}
-	p := New(Options{Worker: worker})
+	c := clock.NewVirtual(time.Time{})
+	p := New(Options{Worker: worker, Clock: c})
 	g := p.newStallGuard(7, strings.NewReader("x"))
-	g.began = g.began.Add(-lateTime - time.Millisecond)
-	p.silence.began = g.began
+	c.Advance(lateTime + time.Millisecond)
 	p.silence.heard.Store(1)
 	if n, err := g.Read(make([]byte, 1)); n != 1 || err != nil {
 		t.Fatalf("read %d bytes, %v", n, err)

@@ -21,7 +21,7 @@ func (e *exporting) uncopied() (u source.Uncopied) {
 			u.Upstreams = append(u.Upstreams, source.Upstream{Vhost: p.Vhost, Name: p.Name})
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), surveyTime)
+	ctx, cancel := e.broker.WithTimeout(context.Background(), surveyTime)
 	defer cancel()
 	// A shard that does not answer must not hold back the definitions. The mirror reports it when it reads records.
 	shares, _ := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { e.broker.ShareGroups.SurveyShares("", done) })

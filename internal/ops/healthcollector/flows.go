@@ -46,7 +46,7 @@ func (c *round) queueFlows(ctx context.Context) error {
 	if err := c.renewTopics(ctx, all); err != nil {
 		return err
 	}
-	retrying, leased := c.retrying(), findLeases(ctx, all)
+	retrying, leased := c.retrying(), c.findLeases(ctx, all)
 	c.Readers = slices.Grow(c.Readers, len(all))
 	for i := range all {
 		q := &all[i]

@@ -36,7 +36,7 @@ func (p *part) hasLeases() bool {
 }
 
 // findLeases asks the partitions that have leases. It omits those whose leader does not answer in time.
-func findLeases(ctx context.Context, all []consumed) map[*queues.Queue]leases {
+func (c *round) findLeases(ctx context.Context, all []consumed) map[*queues.Queue]leases {
 	var busy []*part
 	for i := range all {
 		for j := range all[i].parts {
@@ -50,7 +50,7 @@ func findLeases(ctx context.Context, all []consumed) map[*queues.Queue]leases {
 		leases leases
 		err    error
 	}
-	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	ctx, cancel := c.broker.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	found, answers := make(map[*queues.Queue]leases, len(busy)), make(chan answer, leaseWindow)
 	for some := range slices.Chunk(busy, leaseWindow) {
@@ -142,7 +142,7 @@ func intersect(a, b []queues.Span) (both []health.Offsets) {
 // the shard and all nodes, which a healthy queue should not cost.
 func (c *round) nameHolders(ctx context.Context, found []health.Finding) {
 	connections := sync.OnceValue(func() []rabbit.ConnectionInfo { return ops.AMQPConnections(ctx, c.node) })
-	limited, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	limited, cancel := c.broker.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	left := maxHolderSearches
 	for i := range found {

@@ -30,7 +30,7 @@ func ServeReplicas(n ops.Node) {
 }
 
 func checkOwnReplicas(ctx context.Context, b *broker.Broker) replicaReport {
-	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	ctx, cancel := b.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	missing, err := b.FindMissingRecords(ctx)
 	return replicaReport{Complete: err == nil, Missing: missing[:min(len(missing), maxReportedPartitions)]}
@@ -42,7 +42,7 @@ func askReplicas(ctx context.Context, n ops.Node, id record.NodeID) replicaRepor
 	if id == b.NodeID() {
 		return checkOwnReplicas(ctx, b)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	ctx, cancel := n.Broker().WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	r, err := serviceReplicas.Ask(ctx, n.Calls(), id, rpc.None{})
 	if err != nil {

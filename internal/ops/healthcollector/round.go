@@ -96,7 +96,7 @@ func newRound(ctx context.Context, n ops.Node, asked *Request) *round {
 	c.sources = sync.OnceValue(func() map[*queues.Queue][]*queues.Queue { return ops.DeadLetterQueues(ctx, c.broker) })
 	c.transactions = sync.OnceValue(func() map[int64]string { return c.nameTransactions(ctx) })
 	c.links = sync.OnceValues(func() ([]ops.LinkStatus, error) {
-		ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+		ctx, cancel := c.broker.WithTimeout(ctx, ops.RefreshTimeout)
 		defer cancel()
 		return ops.AllLinks(ctx, n)
 	})

@@ -101,7 +101,7 @@ func (c *round) surveyQueues(ctx context.Context) (*queueSurvey, error) {
 		q := &s.all[len(s.all)-1]
 		q.parts = q.parts[:len(q.parts)+1]
 	}
-	recount(ctx, parts)
+	c.recount(ctx, parts)
 	for i := range s.all {
 		s.all[i].use = s.all[i].findUse()
 	}
@@ -132,14 +132,14 @@ func (c *round) accountsWithLosses(ctx context.Context, logs []*shard.Partition)
 }
 
 // recount sets the stats. Only a leader knows the consumers, and if it is slow, its last report is used.
-func recount(ctx context.Context, parts []part) {
+func (c *round) recount(ctx context.Context, parts []part) {
 	var asked []*queues.Queue
 	for _, p := range parts {
 		if p.account.Held > 0 || p.log != nil || p.queue.Settings() == nil { // a node without a replica learns the settings with the counts
 			asked = append(asked, p.queue)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	ctx, cancel := c.broker.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	_ = ops.Recount(ctx, asked)
 	for i := range parts {

@@ -87,7 +87,7 @@ func (o *Operator) gatherReview(ctx context.Context) *review {
 	r := &review{operator: o}
 	var barrier sync.WaitGroup
 	barrier.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+		ctx, cancel := o.broker.WithTimeout(ctx, ops.RefreshTimeout)
 		defer cancel()
 		r.stale = ops.PassBarriers(ctx, o.broker, []record.ShardID{record.MetadataShard})[0] != nil
 	})

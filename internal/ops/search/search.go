@@ -74,8 +74,10 @@ func (o *Operator) FindMessages(ctx context.Context, f Find) (*apitypes.Search, 
 	if err := shared.Enter(ctx); err != nil {
 		return nil, err
 	}
-	began, before := time.Now(), cursor.Bytes
-	search.TimeIsUp = func() bool { return time.Since(began) >= maxSearchTime }
+	limit, cancel := o.broker.WithTimeout(context.WithoutCancel(ctx), maxSearchTime)
+	defer cancel()
+	before := cursor.Bytes
+	search.TimeIsUp = func() bool { return limit.Err() != nil }
 	found, err := func() (*inspect.Found, error) {
 		defer shared.Leave()
 		return search.Run(ctx, sources, cursor)
@@ -210,7 +212,7 @@ func (o *Operator) unsearchedTrash() (trashed []apitypes.Unsearched) {
 // searchSources finds the current extents of partitions. If a shard has no leader, this node's
 // replica is searched as far as it goes.
 func (o *Operator) searchSources(ctx context.Context, parts []*queues.Queue) []inspect.Source {
-	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	ctx, cancel := o.broker.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	sources, byShard := make([]inspect.Source, len(parts)), map[record.ShardID][]*inspect.Source{}
 	for i, q := range parts {

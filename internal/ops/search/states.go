@@ -46,7 +46,7 @@ type searchFacts struct {
 func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searchFacts {
 	f := &searchFacts{statuses: map[*inspect.Match]queues.Status{}, accounts: map[*queues.Queue]*shard.Accounts{}}
 	f.connections = sync.OnceValue(func() []rabbit.ConnectionInfo { return ops.AMQPConnections(ctx, o.node) })
-	brief, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	brief, cancel := o.broker.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	matches, byShard, inLog := map[*queues.Queue][]*inspect.Match{}, map[record.ShardID][]*queues.Queue{}, false
 	needAccount := func(q *queues.Queue) {

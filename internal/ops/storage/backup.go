@@ -136,7 +136,7 @@ func (o *Operator) BackUp(ctx context.Context, asked apitypes.NewCut, report Rep
 
 // findObstacle returns the error with which BackUp ends early, or nil.
 func (o *Operator) findObstacle(ctx context.Context, full bool) error {
-	ctx, cancel := context.WithTimeout(ctx, obstacleTime)
+	ctx, cancel := o.broker.WithTimeout(ctx, obstacleTime)
 	defer cancel()
 	err := o.node.Backup().Obstacle(ctx, full)
 	if err == nil || errors.Is(err, backup.ErrNoBackup) {

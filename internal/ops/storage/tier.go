@@ -45,7 +45,7 @@ func DescribeTier(n ops.Node) apitypes.Tier {
 // ObserveTier is DescribeTier, and also returns the warnings as conditions.
 func ObserveTier(n ops.Node) (apitypes.Tier, []health.Condition) {
 	b, backup := n.Broker(), n.Backup().Status()
-	ctx, cancel := context.WithTimeout(context.Background(), usageTime)
+	ctx, cancel := b.WithTimeout(context.Background(), usageTime)
 	defer cancel()
 	_, _ = broker.AwaitValueContext(ctx, func(done func(bool, error)) { // the status names the shards that are late
 		b.Tiers.RenewUsage(func() { done(true, nil) })

@@ -21,7 +21,7 @@ func (o *Operator) TopicBacklog(ctx context.Context, t *shard.Topic) *apitypes.B
 	if t.Definition != nil || o.Authorize(access.Describe, access.Topic, t.Name) != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, ops.RecountTime)
+	ctx, cancel := o.broker.WithTimeout(ctx, ops.RecountTime)
 	defer cancel()
 	parts := o.broker.QueuesOf(t.Tenant, t.Name)
 	if ops.Recount(ctx, parts) != nil || !slices.ContainsFunc(parts, ConsumedAsQueue) {

@@ -41,7 +41,7 @@ func (o *Operator) redisState(ctx context.Context, t *shard.Topic) redisstream.S
 	if t.Definition != nil && !t.Definition.IsStream() {
 		return redisstream.Stream{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, ops.RecountTime)
+	ctx, cancel := o.broker.WithTimeout(ctx, ops.RecountTime)
 	defer cancel()
 	info, err := ops.InspectStream(ctx, o.broker, t.Partitions[0], redisgroups.Selection{})
 	if err != nil {

@@ -177,7 +177,7 @@ func (s *service) endsAfter(d time.Duration) record.LogTime {
 // has. It calls edit again after a concurrent write. The item can be in another Raft group than the
 // records, so the request waits for at most itemTimeout; the write may still succeed afterwards.
 func (r *request) changeItem(table string, s *topic.KinesisShard, edit func(old *item.Item) *item.Put) (written bool, _ error) {
-	ctx, cancel := context.WithTimeout(r.Context, itemTimeout)
+	ctx, cancel := r.Broker.WithTimeout(r.Context, itemTimeout)
 	defer cancel()
 	key := item.Key{Table: table, Name: fmt.Sprintf("%d/%d", r.stream.ID, s.Number)}
 	for {

@@ -56,7 +56,7 @@ func (s *Server) serveCluster() {
 		return rpc.None{}, true
 	})
 	serviceConnections.Handle(c, func(rpc.None) ([]ConnectionInfo, bool) {
-		ctx, cancel := context.WithTimeout(context.Background(), describeTime)
+		ctx, cancel := s.opts.Broker.WithTimeout(context.Background(), describeTime)
 		defer cancel()
 		return s.Connections(ctx), true
 	})

@@ -70,7 +70,7 @@ func ServeForwarded(b *broker.Broker, c rpc.Carrier) {
 		if !found {
 			return nil, false
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), shard.MaxDelay)
+		ctx, cancel := b.WithTimeout(context.Background(), shard.MaxDelay)
 		defer cancel()
 		b.AwaitAccepting(ctx)
 		if _, _, elsewhere := b.SNS.PublishingNode(topic.Exchange); elsewhere {

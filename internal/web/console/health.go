@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -35,7 +34,9 @@ func (q *request) findings() *judged {
 	if q.route.judged && !q.live {
 		ctx, cancel := context.WithCancel(q.Context()) // unlike a deadline, this leaves the previous judgement in place
 		defer cancel()
-		defer time.AfterFunc(judgeTime, cancel).Stop()
+		limit, stop := ops.WithTimeout(ctx, q.c.node, judgeTime)
+		defer stop()
+		context.AfterFunc(limit, cancel)
 		_, _ = healthcollector.Run(ctx, q.c.node, healthcollector.Everything()) // it fails only for an unknown check
 	}
 	j.latest = q.c.node.Monitor().Latest()

@@ -139,7 +139,7 @@ func (q *request) connections() []rabbit.ConnectionInfo {
 	if s == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(q.Context(), connectionsTime)
+	ctx, cancel := ops.WithTimeout(q.Context(), q.c.node, connectionsTime)
 	defer cancel()
 	return s.Connections(ctx)
 }

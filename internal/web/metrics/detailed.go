@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -149,7 +148,7 @@ func writeDetailedClients(s *scrape, ofConnections []figure[connection], ofChann
 	if x == nil || len(ofConnections)+len(ofChannels) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.request.Context(), maxAsked)
+	ctx, cancel := s.broker.WithTimeout(s.request.Context(), maxAsked)
 	defer cancel()
 	var connections []*connection
 	var channels []*channel

@@ -1,7 +1,6 @@
 package rabbitapi
 
 import (
-	"context"
 	"runtime"
 	"strconv"
 
@@ -19,7 +18,7 @@ func (a *api) open(q *request) []rabbit.ConnectionInfo {
 	if s == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(q.r.Context(), askTime)
+	ctx, cancel := a.node.Broker().WithTimeout(q.r.Context(), askTime)
 	defer cancel()
 	all, missing := s.ClusterConnections(ctx)
 	q.missing = missing

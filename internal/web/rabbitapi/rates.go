@@ -252,7 +252,7 @@ func (s *sampler) tick(latest *ops.Sample) {
 	s.mu.Unlock()
 	var peers []rabbit.ConnectionInfo
 	if server := s.node.AMQP(); wanted && server != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), askTime)
+		ctx, cancel := s.node.Broker().WithTimeout(context.Background(), askTime)
 		peers = server.Connections(ctx)
 		cancel()
 	}
