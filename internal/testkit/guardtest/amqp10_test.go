@@ -261,6 +261,7 @@ func (d *dialogue) amqp10Step(route string) pending {
 
 // A link is authorized when it attaches, but that does not cover its messages.
 func TestAMQP10MessagesAreAuthorized(t *testing.T) {
+	t.Parallel()
 	n, o := start(t), namedQueue(queue)
 	asRoot := amqp10Section(wire.DescProperties, wire.List([]wire.Value{
 		convert.UserID: wire.ValueOf(wire.AppendBinary(nil, []byte(root))),

@@ -14,6 +14,7 @@ import (
 )
 
 func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
+	t.Parallel()
 	n, service := start(t), sqs.New(sqs.Options{})
 	const guess = password + "?" // contains the password, which auditLog checks is never logged
 	asking := func(request []byte) func(net.Conn, string, string) string {
@@ -80,6 +81,7 @@ func createTopic(name string, validateOnly bool) []byte {
 }
 
 func TestChangesAreAudited(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	all := append(creations(),
 		creation{&kafkaProtocol, createTopic(topic, false), `"CreateTopics","target":"topic 'orders'","error":"the response has the error codes [36]"}`},
@@ -111,6 +113,7 @@ func TestChangesAreAudited(t *testing.T) {
 }
 
 func TestRulesForAnAddressHoldInEveryProtocol(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("POST /v1/rules", `[{"principal":"root","permission":"deny","operation":"all","host":"127.0.0.1","resource":"topic","name":"*"}]`)
 	n.define("PUT /v1/users/root", `{"password":%q,"tags":["management"]}`, password) // an administrator may create any topic

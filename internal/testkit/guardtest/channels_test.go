@@ -21,6 +21,7 @@ func (n *node) subscribe(user, command string) *net.TCPConn {
 }
 
 func TestChannelsOfOthersStayHidden(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addUser("ann", topicRule("ann", "own", false))
 	for _, command := range []string{"SUBSCRIBE " + hidden, "SSUBSCRIBE " + hidden, "PSUBSCRIBE " + hidden + "*", "SUBSCRIBE own"} {
@@ -57,6 +58,7 @@ func TestChannelsOfOthersStayHidden(t *testing.T) {
 // A subscriber to a channel is disconnected, even while the channel is idle. A pattern stays unless
 // its user is deleted, but no longer delivers the channel.
 func TestWithdrawnRightsReachSubscribers(t *testing.T) {
+	t.Parallel()
 	n, r, cases := start(t), &reader{protocol: &redisProtocol}, 0
 	for subscribe, publish := range map[string]string{"SUBSCRIBE ": "PUBLISH ", "SSUBSCRIBE ": "SPUBLISH ", "PSUBSCRIBE ": "PUBLISH "} {
 		for i := range withdrawals(r, namedTopic("x"))[:3] {
@@ -88,6 +90,7 @@ func TestWithdrawnRightsReachSubscribers(t *testing.T) {
 
 // RESET ends a login. A local client is then trusted like any anonymous one.
 func TestSubscribingAfterReset(t *testing.T) {
+	t.Parallel()
 	if answer := start(t).askRedis("RESET", "PSUBSCRIBE *"); !strings.HasSuffix(answer, ":1\r\n") {
 		t.Errorf("%q", answer)
 	}

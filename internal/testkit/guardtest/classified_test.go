@@ -188,6 +188,7 @@ func servedOperations(n *node) (all []string) {
 // TestOperationsAreClassified fails for a new protocol or operation until it is added to the
 // table writeWays or removals, or is listed in this file as touching no records.
 func TestOperationsAreClassified(t *testing.T) {
+	t.Parallel()
 	known := map[string]bool{}
 	for _, way := range writeWays {
 		for _, name := range way.covers {

@@ -78,6 +78,7 @@ var reads = []read{
 // TestRightWithdrawnDuringARead withdraws the right, and writes a message, right after each of the
 // authorizations of each kind of read. The reader must not get the message, and must leave it to others.
 func TestRightWithdrawnDuringARead(t *testing.T) {
+	t.Parallel()
 	var armed atomic.Pointer[breakpoint]
 	n := startObserved(t, func(who access.Principal, a access.Action) {
 		if b := armed.Load(); b != nil && who.Name == b.user && a == access.Consume {

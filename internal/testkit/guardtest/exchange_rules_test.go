@@ -38,6 +38,7 @@ func (n *node) amqpRefusal(user string, frames ...[]byte) string {
 }
 
 func TestTheDefaultExchangeNamesItsQueue(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("denied", ".*", topicRule("denied", topic, true), topicRule("denied", "future", true))
 	n.addPolicymaker("rabbit", "^"+queue+"$")
@@ -98,6 +99,7 @@ func TestTheDefaultExchangeNamesItsQueue(t *testing.T) {
 }
 
 func TestAnExchangeDenialConfinesAPolicymaker(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", exchangeRule("ann", "denied", true))
 	for policy, accepted := range map[string]bool{
@@ -120,6 +122,7 @@ func TestAnExchangeDenialConfinesAPolicymaker(t *testing.T) {
 }
 
 func TestExchangeRulesAreExportedAndHiddenFromKafka(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("POST /v1/rules", `[{"principal":"ann","permission":"deny","operation":"write","resource":"exchange","name":"hush"}]`)
 	list, remove := kmsg.NewPtrDescribeACLsRequest(), kmsg.NewPtrDeleteACLsRequest()
@@ -147,6 +150,7 @@ func TestExchangeRulesAreExportedAndHiddenFromKafka(t *testing.T) {
 }
 
 func TestTagsGrantByEntryPoint(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for _, tag := range []string{access.AdministratorTag, access.MonitoringTag} {
 		n.define("PUT /v1/users/"+tag, `{"password":%q,"tags":[%q]}`, password, tag)

@@ -57,6 +57,7 @@ func (n *node) consolePages(user string) (all []operation) {
 // TestDescribingRevealsNoOtherFacts runs every read of every protocol as a user who may only
 // describe topics, and may read as a member of groups.
 func TestDescribingRevealsNoOtherFacts(t *testing.T) {
+	t.Parallel()
 	const user = "viewer"
 	n := start(t)
 	n.createFacts()

@@ -8,6 +8,7 @@ import (
 // TestImportChecksWhatTheAPIChecks sends invalid objects both to their own route and in a file of
 // definitions. The import must report each one that the route refuses.
 func TestImportChecksWhatTheAPIChecks(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	const rule = `{"principal":"ann","operation":"read","resource":"topic","name":"t",`
 	for _, c := range []struct{ route, body, definitions string }{
@@ -39,6 +40,7 @@ func TestImportChecksWhatTheAPIChecks(t *testing.T) {
 }
 
 func TestImportedDefinitionsAreAudited(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.askHTTP("POST /api/definitions?report=true", `{"users":[{"name":"ann","password":"`+password+`","tags":["administrator"]}],
 		"access_rules":[{"principal":"ann","operation":"read","resource":"topic","name":"payroll"}],"topics":[{"name":"t","partitions":0}]}`)

@@ -44,6 +44,7 @@ func denial(user string, t access.Type, name string, o access.Operation) access.
 }
 
 func TestShovelsNeedTheRightsOfTheirUser(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("PUT /v1/queues/vault", `{"durable":true}`)
 	n.addPolicymaker("denied", ".*", topicRule("denied", "vault", true))
@@ -81,6 +82,7 @@ func TestShovelsNeedTheRightsOfTheirUser(t *testing.T) {
 }
 
 func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("denied", ".*", topicRule("denied", "vault", true))
 	n.addPolicymaker("narrow", "^mine")
@@ -95,6 +97,7 @@ func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
 }
 
 func TestPoliciesStayClearOfDenials(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	namedStream("pay").create(n)
 	prefix := topicRule("ann", "hr.", true)
@@ -132,6 +135,7 @@ func TestPoliciesStayClearOfDenials(t *testing.T) {
 }
 
 func TestConnectionsOfADeletedUserDoNotRevive(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*")
 	redis, kafka, kept := n.connect(&redisProtocol, "ann"), n.connect(&kafkaProtocol, "ann"), n.connect(&redisProtocol, "ann")
@@ -153,6 +157,7 @@ func TestConnectionsOfADeletedUserDoNotRevive(t *testing.T) {
 }
 
 func TestDenialsHoldForNamesThatDoNotExistYet(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.createTopic("sec", 2)
 	n.addPolicymaker("ann", ".*", denial("ann", access.Topic, "fut.ure", access.OpWrite),
@@ -166,6 +171,7 @@ func TestDenialsHoldForNamesThatDoNotExistYet(t *testing.T) {
 }
 
 func TestRedisObeysDenialsOfGroupsAndTrimming(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.askRedis("XGROUP CREATE s closed 0 MKSTREAM", "XGROUP CREATE s kept 0", "XADD s * a 1")
 	n.define("PUT /v1/users/ann", `{"password":%q}`, password)
@@ -188,6 +194,7 @@ func TestRedisObeysDenialsOfGroupsAndTrimming(t *testing.T) {
 }
 
 func TestARuleForEveryUserLetsItLogIn(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("PUT /v1/users/ann", `{"password":%q}`, password)
 	n.await(func(done func(error)) {
@@ -199,6 +206,7 @@ func TestARuleForEveryUserLetsItLogIn(t *testing.T) {
 }
 
 func TestLinksCannotForgeAUserID(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*")
 	n.addPolicymaker("actor", ".*")
@@ -217,6 +225,7 @@ func TestLinksCannotForgeAUserID(t *testing.T) {
 
 // Without confirms, a refused user-id would lose the messages in transit.
 func TestShovelsWithoutConfirmsLoseNothingToAUserID(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*")
 	for _, mode := range []string{"on-publish", "no-ack"} {
@@ -234,6 +243,7 @@ func TestShovelsWithoutConfirmsLoseNothingToAUserID(t *testing.T) {
 
 // The source is this server, reached over the network like a remote one.
 func TestShovelsDoNotPassOnAnUncheckedUserID(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*")
 	n.addPolicymaker("actor", ".*")

@@ -6,6 +6,7 @@ import (
 )
 
 func TestItemsObeyTheMemoryAlarm(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	const row = `"TableName":"leases","Key":{"id":{"S":"a"}}`
 	n.askAWS("dynamodb:CreateTable", `{"TableName":"leases","BillingMode":"PAY_PER_REQUEST","KeySchema":[{"AttributeName":"id","KeyType":"HASH"}],`+

@@ -81,6 +81,7 @@ func TestLinksNeedTheRightsOfAllTheirAuthors(t *testing.T) {
 }
 
 func TestALaterDenialStopsAnImportedLink(t *testing.T) {
+	t.Parallel()
 	n := startWithDeniedNames(t)
 	n.wantHTTP(true, root, "POST /api/definitions", `{
 		"policies":[{"vhost":"/","name":"p","polylog_author":"ann",`+federate("own", "all")[1:]+`],
@@ -96,6 +97,7 @@ func TestALaterDenialStopsAnImportedLink(t *testing.T) {
 }
 
 func TestLinksThatNobodyMayRun(t *testing.T) {
+	t.Parallel()
 	n := startWithDeniedNames(t)
 	n.define("PUT /v1/sns-topics/f.fifo", `{}`)
 	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://", route.LinkName("denied", "west")))
@@ -109,6 +111,7 @@ func TestLinksThatNobodyMayRun(t *testing.T) {
 }
 
 func TestAnImportDoesNotAcceptADeniedUsersPolicy(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`)
@@ -121,6 +124,7 @@ func TestAnImportDoesNotAcceptADeniedUsersPolicy(t *testing.T) {
 }
 
 func TestADenialCoversTheObjectsOfALink(t *testing.T) {
+	t.Parallel()
 	n := startWithDeniedNames(t)
 	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^federation","definition":{"max-length":7,"alternate-exchange":"amq.fanout"}}`)
 	for topic, open := range map[string]bool{"own": true, "denied": false} {
@@ -151,6 +155,7 @@ func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 }
 
 func TestALinksQueueFollowsTheDenialsOfPolicyAuthors(t *testing.T) {
+	t.Parallel()
 	n, name := startWithDeniedNames(t), route.LinkName("denied", "west")
 	n.addPolicymaker("bob", ".*")
 	n.wantHTTP(true, root, "PUT /api/queues/%2F/"+url.PathEscape(name), `{"durable":true}`)
@@ -169,6 +174,7 @@ func TestALinksQueueFollowsTheDenialsOfPolicyAuthors(t *testing.T) {
 }
 
 func TestHealthReportsALinkThatItsUpstreamRefuses(t *testing.T) {
+	t.Parallel()
 	n := startWithDeniedNames(t)
 	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://ann:"+password+"@", "denied"))
 	n.wantHTTP(true, root, putPolicy, federate("own", "all"))
@@ -178,6 +184,7 @@ func TestHealthReportsALinkThatItsUpstreamRefuses(t *testing.T) {
 }
 
 func TestASimpleRegexDenialLeavesOtherPrefixesOpen(t *testing.T) {
+	t.Parallel()
 	n, rule := start(t), topicRule("ann", "^orders$", true)
 	rule.Matching = access.ByRegex
 	n.addPolicymaker("ann", ".*", rule)
@@ -187,6 +194,7 @@ func TestASimpleRegexDenialLeavesOtherPrefixesOpen(t *testing.T) {
 }
 
 func TestADeniedPolicymakerCannotTakeOverLinks(t *testing.T) {
+	t.Parallel()
 	const path, status = "/api/parameters/shovel/%2F/s", "/api/shovels/vhost/%2F/s"
 	n := startWithDeniedNames(t)
 	n.addPolicymaker("free", ".*")
@@ -221,6 +229,7 @@ func TestADeniedPolicymakerCannotTakeOverLinks(t *testing.T) {
 }
 
 func TestASetIsCheckedByItsMembers(t *testing.T) {
+	t.Parallel()
 	n := startWithDeniedNames(t)
 	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://", "other"))
 	n.wantHTTP(false, "ann", putSet, `{"value":[{"upstream":"up"}]}`)
@@ -230,6 +239,7 @@ func TestASetIsCheckedByItsMembers(t *testing.T) {
 }
 
 func TestADeniedUserCannotCreateWhatAPolicyRoutesToTheTopic(t *testing.T) {
+	t.Parallel()
 	n := startWithDeniedNames(t)
 	n.addPolicymaker("free", ".*")
 	n.wantHTTP(true, root, putPolicy, `{"pattern":"^work","definition":{"dead-letter-exchange":"denied","alternate-exchange":"denied"}}`)
@@ -245,6 +255,7 @@ func TestADeniedUserCannotCreateWhatAPolicyRoutesToTheTopic(t *testing.T) {
 }
 
 func TestOnlyAnAdministratorDeletesASchemaParameter(t *testing.T) {
+	t.Parallel()
 	path := "/api/parameters/" + schema.Component + "/%2F/s"
 	n := start(t)
 	n.addPolicymaker("ann", ".*")

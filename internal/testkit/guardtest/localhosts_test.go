@@ -16,12 +16,13 @@ import (
 // setting that would allow it. All requests go to the test's own server; only their Host header
 // differs.
 func TestOtherHostNames(t *testing.T) {
+	t.Parallel()
 	const free = "127.0.0.1:0"
 	c := config.Default()
 	c.ListenOn(free)
 	c.Cluster.Listen = free
 	c.Data.Dir, c.Data.Shards, c.LocalHosts = "data", 2, "first.test, allowed.test"
-	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem(), Embedded: true})
+	s, err := server.Start(t.Context(), serverOptions(t, c, vfs.NewMem()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
-	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
 // outage is how long the majority stays away. A false confirmation needs no waiting, and a slow machine
@@ -149,7 +148,7 @@ func (c *trio) startMember(t *testing.T, fs vfs.FS, invitation string) (*server.
 	o.ListenOn(free)
 	o.Data.Dir, o.Data.Shards, o.Cluster.Listen, o.Cluster.Advertise, o.Cluster.Join = "data", 2, at.Listen, at.Advertise, invitation
 	reserve(t, back)
-	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), FS: fs, Embedded: true})
+	s, err := server.Start(t.Context(), serverOptions(t, o, fs))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,6 +105,7 @@ func requireSame(t *testing.T, change string, before, after map[*modelRequest]bo
 // TestAnswersFollowTheModel requires that every entry point answers as the model does, that one user's denials change
 // nothing for another, and that the order of definitions changes nothing.
 func TestAnswersFollowTheModel(t *testing.T) {
+	t.Parallel()
 	seen := map[string]bool{}
 	for seed := range uint64(2) {
 		r := rand.New(rand.NewPCG(seed, 73))

@@ -66,6 +66,7 @@ func (n *node) retainedOn(topic string) (payload string) {
 }
 
 func TestMQTTSubscriptionsNeedEveryRight(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	owner := n.openMQTT(mqttSession(root, ""))
 	n.wantMQTT("retaining", owner, mqttPublish("t", confidential, true), "PUBACK 0x10")
@@ -92,6 +93,7 @@ func TestMQTTSubscriptionsNeedEveryRight(t *testing.T) {
 }
 
 func TestMQTTPublishersLoseTheirRights(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for user, rights := range map[string]mqttRights{
 		"no-exchange": {anything, onlyQueues, anything, anything},
@@ -112,6 +114,7 @@ func TestMQTTPublishersLoseTheirRights(t *testing.T) {
 
 // With a Receive Maximum of 1, the second retained message waits for a PUBACK.
 func TestWithdrawnRightsStopRetainedMessages(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for _, topic := range []string{"a", "b"} {
 		n.ask(&mqttProtocol, n.connect(&mqttProtocol, root), mqttPublish(topic, confidential, true))
@@ -129,6 +132,7 @@ func TestWithdrawnRightsStopRetainedMessages(t *testing.T) {
 }
 
 func TestMQTTWillsNeedTheRightWhenTheyAreDue(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/amq.topic/q/"+queue, `{"routing_key":"#"}`), "201 ")
 	remove := func(user string) { n.define("DELETE /v1/users/"+user, "") }
@@ -166,6 +170,7 @@ func TestMQTTWillsNeedTheRightWhenTheyAreDue(t *testing.T) {
 
 // A refused CONNECT must not disturb the session's owner.
 func TestMQTTSessionsOfOtherUsers(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	noConfigure, noRead := mqttRights{onlyExchange, anything, anything, anything}, mqttRights{anything, anything, onlyExchange, anything}
 	noTopic, resume := mqttRights{anything, anything, anything, "^other$"}, func(*wire.Connect) {}
@@ -198,6 +203,7 @@ func TestMQTTSessionsOfOtherUsers(t *testing.T) {
 }
 
 func TestMQTTClientIDInTopicPermissions(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.grantMQTT("fleet", mqttRights{anything, anything, anything, `^d\.{client_id}(\.|$)`})
 	for _, x := range []struct {
@@ -234,6 +240,7 @@ func TestMQTTClientIDInTopicPermissions(t *testing.T) {
 }
 
 func TestCleanStartSparesTopicsAndStreams(t *testing.T) {
+	t.Parallel()
 	n, m := start(t), mqttSession(root, "d")
 	log, stream := mqttstore.QueueName("d", 0), mqttstore.QueueName("d", 1)
 	n.createTopic(log, 1)

@@ -38,6 +38,7 @@ func (n *node) itemBytes() int64 {
 }
 
 func TestMQTTStateNeedsRights(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for user, x := range map[string]struct {
 		mqttRights
@@ -67,6 +68,7 @@ func TestMQTTStateNeedsRights(t *testing.T) {
 }
 
 func TestAnEmptyMQTTSessionKeepsNobodyOut(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.grantMQTT("device", mqttPublisher)
 	for user, rights := range map[string]mqttRights{"no-rights": noMQTTRights, "publisher": mqttPublisher} {

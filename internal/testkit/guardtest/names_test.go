@@ -133,6 +133,7 @@ var onChannel = regexp.MustCompile(`^S?(PUBLISH|SUBSCRIBE)$`)
 // name must have the effect of a rule on the name in the request, and a denied user must neither
 // see nor change the object.
 func TestEveryNameOfAnObject(t *testing.T) {
+	t.Parallel()
 	for _, p := range protocols {
 		if p == &mqttProtocol {
 			continue // its packets name no topic or stream
@@ -141,6 +142,7 @@ func TestEveryNameOfAnObject(t *testing.T) {
 			continue // its routes need a tag, and a connector's rights on objects are those of a job
 		}
 		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
 			n, guarded := start(t), 0
 			for _, o := range []named{namedTopic("ledger"), namedStream("pay")} {
 				w := &nameWalk{node: n, p: p, o: o}

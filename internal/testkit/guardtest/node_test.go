@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/testkit/stallfree"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -65,7 +66,8 @@ func startObserved(t *testing.T, authorized func(access.Principal, access.Action
 	for _, f := range adjust {
 		f(&c)
 	}
-	o := server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true, Authorized: authorized}
+	o := serverOptions(t, c, vfs.NewMem())
+	o.Authorized = authorized
 	s, err := server.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -80,6 +82,13 @@ func startObserved(t *testing.T, authorized func(access.Principal, access.Action
 	}
 	n.restore()
 	return n
+}
+
+// serverOptions returns the options of a test's server, which does not notice stalls of the process.
+func serverOptions(t *testing.T, c config.Config, fs vfs.FS) server.Options {
+	return server.Options{
+		Config: c, Logger: testlog.New(t), FS: fs, Embedded: true, Clock: stallfree.Clock(), Scheduler: stallfree.Scheduler(),
+	}
 }
 
 // define makes a request to the HTTP API as a trusted local client.

@@ -15,6 +15,7 @@ import (
 )
 
 func TestPasswordsChangedThroughKafka(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	alter := func(m access.Mechanism, secret string) {
 		t.Helper()
@@ -78,6 +79,7 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 // When two credentials are set at the same time, both replace the user's old password, and
 // neither replaces the other.
 func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	b := n.Broker()
 	n.define("PUT /v1/users/ann", `{"password":%q}`, password)

@@ -247,6 +247,7 @@ func (w *network) wantReal(found *apitypes.Access, origins []string) {
 // TestMarkedMessagesTakeListedPaths: every message that a user injects or receives took a path that
 // `permission check` lists. Root's messages show which objects the user's received messages come from.
 func TestMarkedMessagesTakeListedPaths(t *testing.T) {
+	t.Parallel()
 	n, kinds, indirect := start(t), map[string]int{}, map[string]int{}
 	for seed := range uint64(4) {
 		w := &network{node: n, random: rand.New(rand.NewPCG(seed, 1)), next: map[string][]string{}, kinds: kinds}
@@ -319,6 +320,7 @@ func (n *node) addUserWith(name, tag, write, read string) {
 }
 
 func TestGrantsArePaths(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addUserWith("publisher", "management", `^amq\.default$`, "")
 	n.addUserWith("tracer", "management", "", `^amq\.rabbitmq\.trace$`)
@@ -347,6 +349,7 @@ func TestGrantsArePaths(t *testing.T) {
 }
 
 func TestKafkaWithoutRulesIsARight(t *testing.T) {
+	t.Parallel()
 	n := start(t, func(c *config.Config) { c.Kafka.AllowWithoutRules = true })
 	if found := n.checkAccess(powerless, "topic", topic); found.Direct() != apitypes.AccessAllowed {
 		t.Errorf("without rules: %+v", found)
@@ -357,6 +360,7 @@ func TestKafkaWithoutRulesIsARight(t *testing.T) {
 }
 
 func TestPathsInWords(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addUserWith("app", "management", "^(events|up)$", "^archive$")
 	for _, name := range []string{"secrets", "archive", "late"} {
@@ -406,6 +410,7 @@ func TestPathsInWords(t *testing.T) {
 }
 
 func TestJobsAndGroupsArePaths(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addUserWith("app", "management", "", "^letters$")
 	n.createTopic("letters", 1)

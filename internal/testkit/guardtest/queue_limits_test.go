@@ -39,6 +39,7 @@ func (n *node) produce(target string, batch []byte) string {
 
 // A queue's length limits admit the same number of 10-byte messages from every protocol.
 func TestLengthLimitsHoldForEveryWriter(t *testing.T) {
+	t.Parallel()
 	n, r := start(t), testRecord("plain")
 	r.Value = bytes.Repeat([]byte("v"), 10)
 	writers := map[string]func(target string) bool{
@@ -89,6 +90,7 @@ func TestLengthLimitsHoldForEveryWriter(t *testing.T) {
 
 // A policy limits a topic once the topic is consumed as a queue.
 func TestFullTopicRefusesEveryWriter(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("PUT /v1/policies/p", `{"pattern":"^orders$","applyTo":"queues","definition":{"max-length":1,"overflow":"reject-publish"}}`)
 	n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, topic)
@@ -107,6 +109,7 @@ func TestFullTopicRefusesEveryWriter(t *testing.T) {
 }
 
 func TestFullQueueAcknowledgesARetry(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("PUT /v1/queues/full", `{"durable":true,"arguments":{"x-max-length":1,"x-overflow":"reject-publish"}}`)
 	for i, want := range []string{"ErrorCode:0 ", "ErrorCode:0 ", "ErrorCode:44 "} {
@@ -123,6 +126,7 @@ func TestFullQueueAcknowledgesARetry(t *testing.T) {
 }
 
 func TestHealthCountsOnlyDeadLetters(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for _, target := range []string{queue, topic} {
 		source := n.sourceQueue(target, fmt.Sprintf(`"x-dead-letter-exchange":"","x-dead-letter-routing-key":%q`, target), testRecord("plain"))
@@ -150,6 +154,7 @@ func batchOf(count int) []byte {
 }
 
 func TestAKafkaBatchFitsWholeOrIsRefused(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for name, limit := range map[string]string{"count": `"x-max-length":5`, "bytes": `"x-max-length-bytes":50`} {
 		n.define("PUT /v1/queues/"+name, `{"durable":true,"arguments":{%s,"x-overflow":"reject-publish"}}`, limit)
@@ -188,6 +193,7 @@ func TestPipelinedMessagesObeyTheLimitExactly(t *testing.T) {
 
 // The records are older than the limit, and some are older than the topic's use as a queue.
 func TestDropHeadOnATopicCountsBodies(t *testing.T) {
+	t.Parallel()
 	for _, before := range []int{0, 8} {
 		n := start(t)
 		for i := range 10 {

@@ -20,6 +20,7 @@ func (n *node) wantAnswers(pairs ...string) {
 }
 
 func TestCompactedTopicRefusesTrimming(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	topicWith(1, "cleanup.policy", "compact")(n, "latest")
 	topicWith(1, "cleanup.policy", "compact,delete")(n, "both")
@@ -32,6 +33,7 @@ func TestCompactedTopicRefusesTrimming(t *testing.T) {
 }
 
 func TestPartitionKeyOfATopicWithOnePartition(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.wantAnswers(
 		"XADD orders:{0} * a 1", "$", "XLEN orders", ":1", "DEL orders:{0}", "-ERR", "XLEN orders:{0}", ":1",
@@ -51,6 +53,7 @@ func TestPartitionKeyOfATopicWithOnePartition(t *testing.T) {
 }
 
 func TestValueHidesALaterTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.wantAnswers("SET lock v", "+OK")
 	n.createTopic("lock", 1)
@@ -62,6 +65,7 @@ func TestValueHidesALaterTopic(t *testing.T) {
 }
 
 func TestSortedSetHidesALaterTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.wantAnswers("ZADD delayed 1 a", ":1")
 	n.createTopic("delayed", 1)
@@ -74,6 +78,7 @@ func TestSortedSetHidesALaterTopic(t *testing.T) {
 
 // Creating a topic must not give access to another user's value or channel that is named like its partition.
 func TestRightOnATopicCoversNoValue(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.wantAnswers("ZADD tasks:{0} 1 a", ":1", "SET tasks:{1} v", "+OK")
 	n.createTopic("tasks", 3)
@@ -85,6 +90,7 @@ func TestRightOnATopicCoversNoValue(t *testing.T) {
 }
 
 func TestDistantExpiryIsListed(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.wantAnswers("ZADD far 1 a", ":1", "EXPIREAT far 1798472567000", ":1")
 	if got := n.askHTTP("GET /v1/sorted-sets", ""); !strings.Contains(got, "9999-12-31T23:59:59Z") {
@@ -93,6 +99,7 @@ func TestDistantExpiryIsListed(t *testing.T) {
 }
 
 func TestOperatorsSeeSortedSets(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.wantAnswers("ZADD due 1 a 2 b", ":2", "SET text v", "+OK")
 	compact := strings.NewReplacer(" ", "", "\n", "")
@@ -108,6 +115,7 @@ func TestOperatorsSeeSortedSets(t *testing.T) {
 
 // Strings share their memory with sorted sets, so they can bring a small set near a refusal.
 func TestFillRatioFollowsTheNearerLimit(t *testing.T) {
+	t.Parallel()
 	n := start(t, func(c *config.Config) { c.Memory.RefuseAbove = "4GiB" })
 	n.wantAnswers("ZADD due 1 a", ":1", "SET text "+strings.Repeat("x", 10_000), "+OK")
 	used, limit := n.Broker().Items.ItemMemory()
@@ -119,6 +127,7 @@ func TestFillRatioFollowsTheNearerLimit(t *testing.T) {
 }
 
 func TestKinesisDenialNamesAStream(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	request := awsRequest(awsServices["kinesis"], "DescribeStream", `{"StreamName":"orders"}`, powerless, password)
 	if answer := n.ask(&awsProtocol, n.connect(&awsProtocol, ""), request); !strings.Contains(answer, "access to stream 'orders'") {

@@ -86,9 +86,7 @@ var removals = []removal{
 	amqpRemoval(0, func(q []byte) []wire.Method { // a queue that would be deleted with the connection
 		return []wire.Method{&wire.QueueDeclare{Queue: q, Exclusive: true, AutoDelete: true}}
 	}, "amqp queue.declare"),
-	{[]string{"stomp SUBSCRIBE", "stomp SUBSCRIBE, queue", "stomp SUBSCRIBE, reply"}, aQueue, func(n *node, name string) string {
-		return n.askSTOMP("SUBSCRIBE|destination:/amq/queue/" + name)
-	}},
+	{[]string{"stomp SUBSCRIBE", "stomp SUBSCRIBE, queue", "stomp SUBSCRIBE, reply"}, aQueue, (*node).subscribeInSTOMP},
 	{[]string{"stomp SUBSCRIBE, topic", "stomp UNSUBSCRIBE"}, aQueue, (*node).unsubscribeDurably},
 	amqp10Removal(aQueue|aStream, "DELETE /queues/*"),
 	amqp10Removal(aQueue, "DELETE /queues/*/messages"),
@@ -189,6 +187,7 @@ func (n *node) keepsFor(name string) int64 {
 
 // TestRemovalsSpareOtherKinds tries every destructive operation on every kind of object.
 func TestRemovalsSpareOtherKinds(t *testing.T) {
+	t.Parallel()
 	const records = 2
 	n := start(t)
 	toHarm, whole := map[string]func() bool{}, map[string]func() bool{}
@@ -228,6 +227,7 @@ func TestRemovalsSpareOtherKinds(t *testing.T) {
 }
 
 func TestCreateRefusesTheNameOfAnotherKind(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for _, kind := range objectKinds {
 		name := kind.newObject(n, "taken")
@@ -244,6 +244,7 @@ func TestCreateRefusesTheNameOfAnotherKind(t *testing.T) {
 
 // Purging a topic through SQS affects only its queue consumers.
 func TestPurgeOfATopicIsForItsQueueConsumers(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.seed(topic, testRecord("plain"))
 	n.acknowledged(n.askAWS("sqs:PurgeQueue", `{"QueueUrl":%q}`, topic), "200 ")

@@ -65,12 +65,13 @@ func logIns(n *node, user, password string) map[string]bool {
 
 // The server without the setting shows that each request is valid.
 func TestRequireLogin(t *testing.T) {
+	t.Parallel()
 	for _, required := range []bool{false, true} {
 		const free = "127.0.0.1:0"
 		c := config.Default()
 		c.ListenOn(free)
 		c.Data.Dir, c.Data.Shards, c.Cluster.Listen, c.RequireLogin = "data", 2, free, required
-		s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem(), Embedded: true})
+		s, err := server.Start(t.Context(), serverOptions(t, c, vfs.NewMem()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -64,6 +64,7 @@ func withdrawals(r *reader, o named) []withdrawal {
 // can read, revokes its permission in every possible way, and then writes a message, which the
 // reader must not receive.
 func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
+	t.Parallel()
 	n, cases := start(t), 0
 	for _, r := range readers {
 		for _, object := range r.objects {
@@ -151,6 +152,7 @@ func (n *node) eventually(what string, holds func() bool) {
 
 // TestEveryWaitingOperationHasAReader keeps the table of readers complete.
 func TestEveryWaitingOperationHasAReader(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for _, p := range protocols {
 		find := waitingOperations[p]
@@ -173,6 +175,7 @@ func TestEveryWaitingOperationHasAReader(t *testing.T) {
 
 // Redis authorizes a command of a transaction when it is queued, and again when it runs.
 func TestWithdrawnRightsReachQueuedCommands(t *testing.T) {
+	t.Parallel()
 	n, o := start(t), namedStream("pay")
 	queued := &reader{protocol: &redisProtocol, refused: regexp.MustCompile(`^\*1\r\n-NOPERM `)}
 	queued.wait = func(n *node, c net.Conn, _ string, o named) func() string {

@@ -10,6 +10,7 @@ import (
 
 // A topic permission covers every key by which a message is routed, however a client names the key.
 func TestTopicPermissionsCoverEveryRoutingKey(t *testing.T) {
+	t.Parallel()
 	const user, own = "pump7", "plant.pump7.heat"
 	n := start(t)
 	n.define("PUT /v1/users/"+user, `{"password":%q,"tags":["management"]}`, password)

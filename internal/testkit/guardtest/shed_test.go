@@ -69,6 +69,7 @@ type shedClient struct {
 
 // TestUnfitNodeShedsEveryProtocol gives each protocol an idle client, and one in each operation that waits.
 func TestUnfitNodeShedsEveryProtocol(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	clients := append(n.waitingClients(), n.idleClients()...)
 	n.Shedder().Shed(unfit)

@@ -18,6 +18,7 @@ import (
 
 // Two followers can commit a write, acknowledge it and serve it, while the leader still syncs it.
 func TestASlowLeaderKnowsWhatItsFollowersHaveApplied(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	for _, check := range []func(*trio){
 		offsetsStayValid, shareStartsAtTheEnd, streamStartsAtTheLast, deletionSeesMarkers, xdelSeesMarkers, freshBoundsAreCurrent,

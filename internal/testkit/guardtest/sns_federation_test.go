@@ -32,6 +32,7 @@ func (n *node) takeOne(queue string) (answer string) {
 
 // AMQP drops these attributes' names, or gives them a meaning of its own.
 func TestALinkKeepsTheAttributesOfAnSNSMessage(t *testing.T) {
+	t.Parallel()
 	n := startFederated(t, fmt.Sprintf(`"x-sns-RawMessageDelivery":"false","x-sns-FilterPolicy":%q`,
 		`{"timestamp":[5],"CC":["x"],"key":["5"]}`))
 	answer := n.publishUpstream(`"Message":"m","Subject":"greeting","MessageAttributes":{"timestamp":{"DataType":"Number","StringValue":"5"},
@@ -44,6 +45,7 @@ func TestALinkKeepsTheAttributesOfAnSNSMessage(t *testing.T) {
 }
 
 func TestALinkAddsNoAttributeToAnEnvelope(t *testing.T) {
+	t.Parallel()
 	n := startFederated(t, `"x-sns-RawMessageDelivery":"false"`)
 	n.wantHTTP(true, root, "POST /api/exchanges/%2F/up/publish", `{"routing_key":"","payload":"x"}`)
 	if got := n.takeOne("own"); strings.Contains(got, "MessageAttributes") {
@@ -52,6 +54,7 @@ func TestALinkAddsNoAttributeToAnEnvelope(t *testing.T) {
 }
 
 func TestALinkWaitsForAFullSubscriber(t *testing.T) {
+	t.Parallel()
 	n := startFederated(t, "")
 	n.wantHTTP(true, root, "PUT /api/queues/%2F/small", `{"durable":true,"arguments":{"x-max-length":1,"x-overflow":"reject-publish"}}`)
 	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/own/q/small", `{}`)
@@ -71,6 +74,7 @@ func TestALinkWaitsForAFullSubscriber(t *testing.T) {
 }
 
 func TestALinkResumesWhenASubscriberAcceptsTheMessage(t *testing.T) {
+	t.Parallel()
 	n := startFederated(t, `"x-sns-RawMessageDelivery":"false"`)
 	n.askAWS("sqs:CreateQueue", `{"QueueName":"small","Attributes":{"MaximumMessageSize":"1024"}}`)
 	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/own/q/small", `{}`)
@@ -87,6 +91,7 @@ func TestALinkResumesWhenASubscriberAcceptsTheMessage(t *testing.T) {
 }
 
 func TestPublishRefusesAttributesThatALinkCannotCarry(t *testing.T) {
+	t.Parallel()
 	n := startFederated(t, "")
 	for size, want := range map[int]string{135_000: "federation link carries at most", 122_000: "MessageId"} {
 		answer := n.publishUpstream(`"Message":"m","MessageAttributes":{"a":{"DataType":"String","StringValue":"` +

@@ -11,6 +11,7 @@ import (
 
 // A denial on a topic's name covers the SNS topic in every protocol, but not an exchange that only AMQP has defined.
 func TestDenialsCoverSNSTopics(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addUser("ann", topicRule("ann", "denied", true), topicRule("ann", "exchange", true), topicRule("ann", "future", true))
 	n.define("PUT /v1/users/ann/permission", `{"configure":".*","write":".*","read":".*"}`)
@@ -48,6 +49,7 @@ func TestDenialsCoverSNSTopics(t *testing.T) {
 
 // The topic is an exchange of AMQP that has had a tag.
 func TestPoliciesCannotReachADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.wantHTTP(true, root, "PUT /api/exchanges/%2F/denied", `{"type":"fanout","durable":true}`)
@@ -66,6 +68,7 @@ func TestPoliciesCannotReachADeniedSNSTopic(t *testing.T) {
 // A denied user may declare a plain exchange of the name, and bind to it. SNS uses that exchange only once an
 // administrator has accepted it.
 func TestSNSRefusesAnExchangeThatADenialDidNotProtect(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.wantHTTP(false, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"fanout","durable":true,"arguments":{"x-sns-DisplayName":"a"}}`)
@@ -98,6 +101,7 @@ func TestSNSRefusesAnExchangeThatADenialDidNotProtect(t *testing.T) {
 }
 
 func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	for path, body := range map[string]string{
@@ -126,6 +130,7 @@ func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
 
 // A shovel keeps its rights, so the denial applies although there is no such topic yet.
 func TestShovelsCannotReachADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	for ends, accepted := range map[string]bool{
@@ -147,6 +152,7 @@ func TestShovelsCannotReachADeniedSNSTopic(t *testing.T) {
 
 // An import accepts the routes that its file has, and no others.
 func TestImportOfADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	const routes = `"policies":[{"vhost":"/","name":"p","pattern":".*","definition":{"dead-letter-exchange":"denied"}}],
 		"exchanges":[{"name":"x","arguments":{"alternate-exchange":"denied"}}`
 	for _, file := range []string{
@@ -172,6 +178,7 @@ func TestImportOfADeniedSNSTopic(t *testing.T) {
 }
 
 func TestTheFirehoseLeavesOutADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addUser("ann", topicRule("ann", "denied", true))
 	n.wantHTTP(true, root, "PUT /api/vhosts/%2F", `{"tracing":true}`)
@@ -190,6 +197,7 @@ func TestTheFirehoseLeavesOutADeniedSNSTopic(t *testing.T) {
 }
 
 func TestTheFirehoseLeavesOutDeliveriesFromADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	const get = `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`
 	n := start(t)
 	n.addUser("ann", topicRule("ann", "denied", true))
@@ -216,6 +224,7 @@ func TestTheFirehoseLeavesOutDeliveriesFromADeniedSNSTopic(t *testing.T) {
 }
 
 func TestUpstreamsCannotReachADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	const upstream, set = "/api/parameters/federation-upstream/%2F/", "/api/parameters/federation-upstream-set/%2F/"
 	const value = `{"value":{"uri":"amqp://ann:` + password + `@","exchange":"own"}}`
 	n := start(t)
@@ -242,6 +251,7 @@ func TestUpstreamsCannotReachADeniedSNSTopic(t *testing.T) {
 }
 
 func TestAnImportBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"direct"}`)
@@ -258,6 +268,7 @@ func TestAnImportBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) 
 
 // The link has no author, but a denied user has declared its exchange.
 func TestALinkWithoutALoginCannotReadADeniedSNSTopic(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.askAWS("sns:CreateTopic", `{"Name":"denied"}`)

@@ -89,6 +89,14 @@ func waitInSTOMP(mode string) func(*node, net.Conn, string, named) func() string
 	}
 }
 
+// subscribeInSTOMP consumes from an object until the test ends. The receipt may precede the first
+// delivery, so a client that disconnected then might take nothing.
+func (n *node) subscribeInSTOMP(name string) string {
+	c := n.connect(&stompProtocol, root)
+	_, _ = c.Write(stompclient.Encode("SUBSCRIBE|receipt:done|destination:/amq/queue/" + name))
+	return stompAnswer(c, nil)
+}
+
 // unsubscribeDurably takes an object for the queue of a durable subscription, and deletes that.
 func (n *node) unsubscribeDurably(name string) string {
 	headers := "|id:1|ack:client|durable:true|auto-delete:false|x-queue-name:" + name

@@ -188,6 +188,7 @@ func startWithTeam(t *testing.T) (n *node, redrive string) {
 // TestRoutesNeedTheRightsOfTheirObjects asks as the users who must be refused first. The team's own
 // request then shows that they have changed nothing that it needs, and that the request was valid.
 func TestRoutesNeedTheRightsOfTheirObjects(t *testing.T) {
+	t.Parallel()
 	n, redrive := startWithTeam(t)
 	for _, r := range teamRoutes {
 		route := strings.Replace(r.pattern, "{name}", strings.Replace(r.name, theRedrive, redrive, 1), 1) + "?" + r.query
@@ -217,6 +218,7 @@ func TestRoutesNeedTheRightsOfTheirObjects(t *testing.T) {
 
 // TestOtherRoutesNeedAnAdministrator fails for a route that is opened without a row in teamRoutes.
 func TestOtherRoutesNeedAnAdministrator(t *testing.T) {
+	t.Parallel()
 	n, _ := startWithTeam(t)
 	var document struct {
 		Paths map[string]map[string]struct{ Description string }
@@ -247,6 +249,7 @@ func TestOtherRoutesNeedAnAdministrator(t *testing.T) {
 
 // TestTeamCannotRouteAcrossItsBorder: each of these requests has one end at the other team.
 func TestTeamCannotRouteAcrossItsBorder(t *testing.T) {
+	t.Parallel()
 	n, _ := startWithTeam(t)
 	n.define("PUT /v1/exchanges/b-exchange", `{"type":"fanout"}`)
 	n.define("PUT /v1/queues/b-sqs", `{"type":"sqs"}`)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestTheTrashIsAudited(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("PUT /v1/topics/binned", "")
 	id := n.Broker().Metadata.Topic("binned").ID

@@ -50,6 +50,7 @@ type operation struct {
 }
 
 func TestUserWithoutRights(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	before := n.state()
 	var refused []string
@@ -95,7 +96,8 @@ const (
 	stalledCost = 256 << 10
 )
 
-// TestOversizedRequests runs as an administrator, so that requests reach the handlers.
+// TestOversizedRequests runs as an administrator, so that requests reach the handlers. It measures
+// what the whole process allocates, so it must not run in parallel with other tests.
 func TestOversizedRequests(t *testing.T) {
 	for _, p := range protocols {
 		t.Run(p.name, func(t *testing.T) {

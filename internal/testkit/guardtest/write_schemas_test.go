@@ -27,8 +27,10 @@ func (n *node) requireSchema(target string) []byte {
 // TestEveryWriteIsValidated tries every way to write on every kind of object that validates
 // schemas, with and without a schema id. Only dead letters are accepted without a schema id.
 func TestEveryWriteIsValidated(t *testing.T) {
+	t.Parallel()
 	for _, way := range writeWays {
 		t.Run(way.name, func(t *testing.T) {
+			t.Parallel()
 			n := start(t)
 			for _, kind := range objectKinds {
 				for _, is := range []string{"bare", "framed"} {
@@ -56,6 +58,7 @@ func TestEveryWriteIsValidated(t *testing.T) {
 // When a protocol packs messages into one batch, an invalid message must not cause the valid
 // messages of that batch to be refused.
 func TestValidationIsForEachMessage(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for _, name := range []string{"by-amqp", "by-redis", "by-kinesis"} {
 		topicWith(1)(n, name)

@@ -344,8 +344,10 @@ func testRecord(is string) record.Record {
 // TestEveryWriteIsChecked tries every way to write on every kind of object, with an acceptable
 // record and with each record that some kind of object refuses.
 func TestEveryWriteIsChecked(t *testing.T) {
+	t.Parallel()
 	for _, way := range writeWays {
 		t.Run(way.name, func(t *testing.T) {
+			t.Parallel()
 			n := start(t)
 			for _, kind := range objectKinds {
 				for _, is := range []string{"plain", "keyless", "large", "old"} {
@@ -372,6 +374,7 @@ func TestEveryWriteIsChecked(t *testing.T) {
 // The AMQP server packs a burst of messages into one batch. The size limit must apply to each
 // message, not to the batch.
 func TestSizeLimitIsForEachMessage(t *testing.T) {
+	t.Parallel()
 	n, body := start(t), bytes.Repeat([]byte("v"), 900)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")
 	burst := amqpMessages("small", body, body, body, body, body, body)
@@ -387,6 +390,7 @@ func TestSizeLimitIsForEachMessage(t *testing.T) {
 
 // The limit of queues and streams is amqp.max-message-size, whatever their topic's settings say.
 func TestQueuesKeepTheirSizeLimit(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.define("PUT /v1/queues/short", `{"durable":true,"arguments":{"x-queue-type":"stream","x-max-length-bytes":4000000}}`) // segments of 1 MiB
 	n.acknowledged(n.askKafka(1, setTopicConfig(queue, "max.message.bytes", "2000")), "ErrorCode:0 ")
@@ -398,6 +402,7 @@ func TestQueuesKeepTheirSizeLimit(t *testing.T) {
 }
 
 func TestRefusedPublishReachesNoQueue(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	topicWith(1, "cleanup.policy", "compact")(n, "latest")
 	for _, to := range []string{queue, topic, "latest", wide} {
@@ -410,6 +415,7 @@ func TestRefusedPublishReachesNoQueue(t *testing.T) {
 }
 
 func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")
 	source := n.sourceQueue("small", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"small"`,
@@ -429,6 +435,7 @@ func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
 
 // A negative count of delayed messages would hide a ready one from a deletion with if-empty.
 func TestEmptyingAQueueWithARefusedDeadLetter(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")
 	source := n.sourceQueue("small", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"small"`, testRecord("large"))

@@ -1,7 +1,6 @@
 package opstest
 
 import (
-	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
@@ -40,14 +39,9 @@ func TestTimeToLiveAfterRestart(t *testing.T) {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Cluster.Listen = "data", 2, anyPort
 	c.ListenOn(anyPort)
-	s, err := server.Start(t.Context(), server.Options{
-		Config:   c,
-		Logger:   slog.New(slog.DiscardHandler),
-		Version:  "test",
-		FS:       fs,
-		Embedded: true,
-		Clock:    hastyClock{clock.System()},
-	})
+	o := serverOptions(t, c, fs)
+	o.Clock = hastyClock{o.Clock}
+	s, err := server.Start(t.Context(), o)
 	n.must(err)
 	t.Cleanup(s.Stop)
 	n = &node{t: t, Server: s}

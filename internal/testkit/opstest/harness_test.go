@@ -2,7 +2,7 @@ package opstest
 
 import (
 	"bytes"
-	"context"
+	"cmp"
 	"encoding/json"
 	"html"
 	"io"
@@ -20,11 +20,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
+	"github.com/polylog-mq/polylog/internal/testkit/stallfree"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
 // anyPort lets the system choose a free port on loopback.
 const anyPort = "127.0.0.1:0"
+
+// defaultTimeout is that of the command line. In an outage, a command must name the cause within this time.
+const defaultTimeout = 10 * time.Second
 
 // node is a server, with clients for its front ends. The clients fail the test t.
 type node struct {
@@ -32,6 +36,8 @@ type node struct {
 	*server.Server
 	// login is "name:password", or "" for a trusted local client.
 	login string
+	// commandTime bounds a command line, not counting stalls. Default: a minute.
+	commandTime time.Duration
 }
 
 // everywhere runs the tests as subtests on a single node, and at a follower of a cluster of
@@ -69,12 +75,20 @@ func startNode(t *testing.T, invitation string, changes ...func(*config.Config))
 	for _, change := range changes {
 		change(&c)
 	}
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "test", FS: vfs.NewMem(), Embedded: true})
+	s, err := server.Start(t.Context(), serverOptions(t, c, vfs.NewMem()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
 	return &node{t: t, Server: s}
+}
+
+// serverOptions returns the options of a test's server, which does not notice stalls of the process.
+func serverOptions(t *testing.T, c config.Config, fs vfs.FS) server.Options {
+	return server.Options{
+		Config: c, Logger: testlog.New(t), Version: "test", FS: fs, Embedded: true,
+		Clock: stallfree.Clock(), Scheduler: stallfree.Scheduler(),
+	}
 }
 
 // invitation returns a token with which a node can join.
@@ -126,7 +140,7 @@ func stopAll(nodes ...*node) {
 }
 
 // as returns the same node with clients that log in as "name:password".
-func (n *node) as(login string) *node { return &node{n.t, n.Server, login} }
+func (n *node) as(login string) *node { return &node{n.t, n.Server, login, n.commandTime} }
 
 // eventually polls until the condition holds. It fails the test after a minute.
 func (n *node) eventually(what string, holds func() bool) {
@@ -197,23 +211,8 @@ func (n *node) tryAPI(method, path, body string) (status int, response string) {
 // api is like tryAPI for a request that must succeed.
 func (n *node) api(method, path, body string) string {
 	n.t.Helper()
-	return n.succeeds(method+" "+path, func() (int, string) { return n.tryAPI(method, path, body) })
-}
-
-// notCarriedOut ends the error of a request that a node has refused for lack of a majority. A test's
-// cluster lacks one for a moment whenever a busy machine has stalled the test, so such a request is repeated.
-const notCarriedOut = "try again, or at another node"
-
-// succeeds sends a request that must succeed, and returns the response.
-func (n *node) succeeds(what string, send func() (status int, response string)) string {
-	n.t.Helper()
-	var status int
-	var response string
-	n.eventually("the cluster is available", func() bool {
-		status, response = send()
-		return status < http.StatusInternalServerError || !strings.Contains(response, notCarriedOut)
-	})
-	return n.succeeded(what, status, response)
+	status, response := n.tryAPI(method, path, body)
+	return n.succeeded(method+" "+path, status, response)
 }
 
 // decoded parses the JSON that the API or the command line returned.
@@ -238,9 +237,8 @@ func form(pairs ...string) string {
 // returns the HTML with its entities unescaped.
 func (n *node) page(path string, pairs ...string) string {
 	n.t.Helper()
-	return html.UnescapeString(n.succeeds(path, func() (int, string) {
-		return n.request("http", http.MethodGet, path+"?"+form(pairs...), "", "Accept", "text/html")
-	}))
+	status, page := n.request("http", http.MethodGet, path+"?"+form(pairs...), "", "Accept", "text/html")
+	return n.succeeded(path, status, html.UnescapeString(page))
 }
 
 // trySubmit posts a form of the console, and returns the resulting page as node.page does.
@@ -254,7 +252,8 @@ func (n *node) trySubmit(path string, pairs ...string) (status int, page string)
 // submit is like trySubmit for a form that must succeed.
 func (n *node) submit(path string, pairs ...string) string {
 	n.t.Helper()
-	return n.succeeds(path, func() (int, string) { return n.trySubmit(path, pairs...) })
+	status, page := n.trySubmit(path, pairs...)
+	return n.succeeded(path, status, page)
 }
 
 // tryCLI runs a command line against the node.
@@ -263,7 +262,8 @@ func (n *node) tryCLI(stdin string, args ...string) (stdout, stderr string, code
 	app := &cli.App{Version: "test", In: strings.NewReader(stdin), Out: &out, Err: &errs, Environ: []string{
 		"POLYLOG_BROKERS=" + n.Address("kafka", false), "POLYLOG_HTTP=" + n.Address("http", false), "POLYLOG_USER=" + n.login,
 	}}
-	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
+	app.HTTPTimeout = time.Minute // this timeout counts stalls
+	ctx, cancel := stallfree.Scheduler().WithTimeout(n.t.Context(), cmp.Or(n.commandTime, time.Minute))
 	defer cancel()
 	code = app.Run(ctx, args)
 	return out.String(), errs.String(), code
@@ -272,12 +272,7 @@ func (n *node) tryCLI(stdin string, args ...string) (stdout, stderr string, code
 // cli runs a command that must succeed, and returns its standard output.
 func (n *node) cli(args ...string) string {
 	n.t.Helper()
-	var out, errs string
-	var code int
-	n.eventually("the cluster is available", func() bool {
-		out, errs, code = n.tryCLI("", args...)
-		return code == 0 || !strings.Contains(errs, notCarriedOut)
-	})
+	out, errs, code := n.tryCLI("", args...)
 	if code != 0 {
 		n.t.Fatalf("polylog %s: exit %d, %s", strings.Join(args, " "), code, errs)
 	}
@@ -288,9 +283,9 @@ func (n *node) cli(args ...string) string {
 // "Kinesis_20131202.CreateStream".
 func (n *node) aws(target, body string) string {
 	n.t.Helper()
-	return n.succeeds(target, func() (int, string) {
-		return n.as("").request("aws", http.MethodPost, "/", body, "X-Amz-Target", target, "Content-Type", "application/x-amz-json-1.0")
-	})
+	status, response := n.as("").request("aws", http.MethodPost, "/", body,
+		"X-Amz-Target", target, "Content-Type", "application/x-amz-json-1.0")
+	return n.succeeded(target, status, response)
 }
 
 func TestFrontEndsAnswer(t *testing.T) {

@@ -46,14 +46,9 @@ func startOn(t *testing.T, fs vfs.FS, level uint32, log *sharedLog) *node {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Cluster.Listen = "data", 2, anyPort
 	c.ListenOn(anyPort)
-	s, err := server.Start(t.Context(), server.Options{
-		Config:       c,
-		Logger:       slog.New(slog.NewTextHandler(log, nil)),
-		Version:      "test",
-		FS:           fs,
-		Embedded:     true,
-		InitialLevel: level,
-	})
+	o := serverOptions(t, c, fs)
+	o.Logger, o.InitialLevel = slog.New(slog.NewTextHandler(log, nil)), level
+	s, err := server.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,19 +58,12 @@ func startOn(t *testing.T, fs vfs.FS, level uint32, log *sharedLog) *node {
 
 func TestUnroutableAfterRestart(t *testing.T) {
 	t.Parallel()
-	var fs vfs.FS
-	for range 5 { // a stop waits less than a second for the count, which a busy machine can exceed
-		log := &sharedLog{}
-		fs = vfs.NewMem()
-		n := startOn(t, fs, 0, log)
-		n.publishAMQP("amq.topic", "lost", false)
-		n.contains(n.unroutable("amq.topic"), "1 dropped lost")
-		n.Stop()
-		if !log.has("closing the broker", "deadline exceeded") {
-			break
-		}
-	}
+	fs := vfs.NewMem()
 	n := startOn(t, fs, 0, &sharedLog{})
+	n.publishAMQP("amq.topic", "lost", false)
+	n.contains(n.unroutable("amq.topic"), "1 dropped lost")
+	n.Stop()
+	n = startOn(t, fs, 0, &sharedLog{})
 	if got := n.unroutable("amq.topic"); got != "1 dropped lost" {
 		t.Errorf("after the restart: %q", got)
 	}

@@ -272,11 +272,7 @@ func (n *node) inOrder(text string, parts ...string) {
 
 func rankByHarm(n *node) {
 	n.inOrder(n.cli("health"), "losses", "shovels", "ready")
-	var needs string
-	n.eventually("no finding about a stall of the test fills the list", func() bool {
-		needs, _, _ = strings.Cut(n.page("/"), "</ol>")
-		return !strings.Contains(needs, "CLUSTER_")
-	})
+	needs, _, _ := strings.Cut(n.page("/"), "</ol>")
 	n.inOrder(needs, "QUEUE_OVERFLOWING", "QUEUE_FULL", "courier")
 	n.inOrder(needs, "overtaken", "QUEUE_FULL")
 }

@@ -101,7 +101,9 @@ func TestLostShard(t *testing.T) {
 	n.eventually("shard 2 is unavailable", func() bool { return lost.CheckAvailable() != nil })
 	var all sync.WaitGroup // some checks wait for the shard
 	for name, check := range lostShardChecks {
-		all.Go(func() { t.Run(name, func(t *testing.T) { check(&node{t: t, Server: n.Server}) }) })
+		all.Go(func() {
+			t.Run(name, func(t *testing.T) { check(&node{t: t, Server: n.Server, commandTime: defaultTimeout}) })
+		})
 	}
 	all.Wait()
 	for i := range someNames {

@@ -13,7 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/member"
-	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
 // ofTheMachine names the checks whose result depends on where the tests run.
@@ -151,7 +150,7 @@ func startSecured(t *testing.T, bucket, rack, invitation string, change func(*co
 	_, err = key.Write([]byte(strings.Repeat("ab", 32)))
 	n.must(err)
 	n.must(key.Close())
-	n.Server, err = server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "test", FS: fs, Embedded: true})
+	n.Server, err = server.Start(t.Context(), serverOptions(t, c, fs))
 	n.must(err)
 	t.Cleanup(n.Stop)
 	return n

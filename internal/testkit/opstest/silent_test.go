@@ -36,7 +36,9 @@ func TestSilentShards(t *testing.T) {
 	data.Stop()
 	var all sync.WaitGroup // each check waits for the shards
 	for name, check := range silentChecks {
-		all.Go(func() { t.Run(name, func(t *testing.T) { check(&node{t: t, Server: n.Server}) }) })
+		all.Go(func() {
+			t.Run(name, func(t *testing.T) { check(&node{t: t, Server: n.Server, commandTime: defaultTimeout}) })
+		})
 	}
 	all.Wait()
 }

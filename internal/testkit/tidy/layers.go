@@ -59,7 +59,7 @@ var layers = []layer{
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
 	{folder: "internal/cli", order: []string{"kafkaclient sqlscript supervisor", "command", "schemacmd", "startcmd", "*", "."}},
-	{folder: "internal/testkit", order: []string{"buckettest compat cputime crashfs script testlog", "brokertest jobtest sqlnaive", "*"}},
+	{folder: "internal/testkit", order: []string{"buckettest compat cputime crashfs script stallfree testlog", "brokertest jobtest sqlnaive", "*"}},
 	{folder: "polylogtest", order: []string{"."}, private: true},
 	{folder: "cmd", order: []string{"*"}, private: true},
 	{folder: "bench", private: true},
