@@ -1,10 +1,15 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // SinkTopics describes the topics of a tenant's streams and tables for sink connectors. A mere declaration does not
@@ -25,10 +30,33 @@ func SinkTopics(now *metadata.JobsAndRelations, tenant string) map[string]plugin
 			} else if len(r.Layout().KeyColumns) == 1 {
 				t.KeyColumn = r.Columns[0].Name
 			}
+			describeFormats(&t, r)
 		}
 		byTopic[r.Topic] = t
 	}
 	return byTopic
+}
+
+// describeFormats sets the fields from which connectors word their advice about the topic of a query.
+func describeFormats(t *plugin.SQLTopic, r *plan.Relation) {
+	name := func(spec format.Spec, columns []types.Field) string {
+		switch {
+		case len(columns) == 0 || slices.ContainsFunc(columns, func(c types.Field) bool { return c.Name == "payload" }) && spec.Name == format.JSON:
+			return ""
+		case spec.Name == format.Kafka:
+			return fmt.Sprint(spec.Name, " ", columns[0].Type)
+		}
+		return string(spec.Name)
+	}
+	layout := r.Layout()
+	t.KeyFormat, t.ValueFormat = name(r.KeyFormat, layout.KeyColumns), name(r.ValueFormat, layout.ValueColumns)
+	if r.Table && r.KeyFormat.Window == "" && r.ValueFormat.Name == format.JSON {
+		t.AvroCopy = fmt.Sprintf("CREATE TABLE %s WITH (KAFKA_TOPIC=%s, FORMAT='AVRO') AS SELECT * FROM %s",
+			syntax.FormatName(r.Name+plugin.AvroSuffix), syntax.QuoteString(r.Topic+plugin.AvroSuffix), syntax.FormatName(r.Name))
+	}
+	if r.Captured != nil {
+		t.Connector, t.SourceTable = r.Captured.Connector, r.Captured.Table
+	}
 }
 
 // fedByCaptures returns the names of the captured tables, and of the streams and tables downstream of any.

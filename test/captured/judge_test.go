@@ -82,6 +82,16 @@ func (j *judge) createCopy(table, columns string) rest.Config {
 	}
 }
 
+// guideSink returns the settings of the guide's sink for a topic.
+func (j *judge) guideSink(topic string) rest.Config {
+	return rest.Config{
+		"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "topics": topic,
+		"connection.url":      fmt.Sprintf("jdbc:postgresql://127.0.0.1:%d/%s_copies", j.server.Port, j.name),
+		"connection.username": pgtest.User, "connection.password": pgtest.Password,
+		"insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true", "schema.evolution": "basic",
+	}
+}
+
 func (j *judge) check(err error) {
 	j.Helper()
 	if err != nil {

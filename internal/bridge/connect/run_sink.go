@@ -136,6 +136,7 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 			keep, err = s.pipeline.decode(r, &raw, s.partitions[r.Input].Topic, s.partitions[r.Input].Number)
 		}
 		if bad, ok := errors.AsType[*recordError](err); ok {
+			s.explainFormat(r.Input, bad)
 			err = s.reject(r, bad)
 			rejected = rejected || err == nil
 		}

@@ -110,7 +110,7 @@ func (t *task) writeRecords(now time.Time, records []change, add bool) (nextHead
 		default:
 			err = out.Check(&r)
 		}
-		if err := t.written(now, c.target, err, add); err != nil {
+		if err := t.written(now, c.target, &r, err, add); err != nil {
 			return 0, err
 		}
 	}
@@ -119,7 +119,7 @@ func (t *task) writeRecords(now time.Time, records []change, add bool) (nextHead
 
 // written handles the outcome of checking or adding a record. A source may skip a record that its topic
 // refuses. A sink never drops a dead letter.
-func (t *task) written(now time.Time, to *target, err error, added bool) error {
+func (t *task) written(now time.Time, to *target, r *record.Record, err error, added bool) error {
 	switch {
 	case to.feed != 0:
 		return err
@@ -130,7 +130,7 @@ func (t *task) written(now time.Time, to *target, err error, added bool) error {
 	case t.spec.Sink:
 		return fmt.Errorf("the topic %q refuses a record: %w", to.name, err)
 	case !to.tolerant:
-		return fmt.Errorf("the topic %q refuses a record: %w. %s", to.name, err, howToSkip)
+		return fmt.Errorf("the topic %q refuses a record: %w. %s%s", to.name, err, t.howToFit(to, r, err), howToSkip)
 	case added:
 		t.counted[countRejected]++
 		t.position.rejection = jobstate.ShortError(fmt.Sprintf("the topic %q refused it: %v", to.name, err))

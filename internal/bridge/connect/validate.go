@@ -45,6 +45,7 @@ func (s *Service) validate(ctx context.Context, owner access.Principal, tenant s
 	if u.class.Sink {
 		s.checkInputs(u, owner, tenant, config)
 		s.checkTopics(u, tenant, config)
+		s.checkSQLFormats(u, tenant, config)
 		s.checkQueues(u, owner, tenant, config)
 		if name := u.config.String(deadLettersName); name != "" {
 			u.refuseIf(deadLettersName, cmp.Or(s.authorize(owner, tenant, access.Produce, name), s.checkNewTopic(ctx, u.newTopic(tenant, name))))

@@ -83,6 +83,13 @@ func (p *planner) capture(s *syntax.Create, old, r *Relation) error {
 // takeColumns gives a table the source's columns if it has none, and the source's key if it has none. It then
 // checks them as the query will.
 func (p *planner) takeColumns(r *Relation, source *feed.Table) error {
+	for _, o := range source.Omissions {
+		if o.Column == "" || len(r.Columns) == 0 {
+			p.warn("The table differs from its source: " + o.Text + ".")
+		} else if slices.ContainsFunc(r.Columns, func(c Column) bool { return strings.EqualFold(c.Name, o.Column) && sourceColumn(source, c.Name) < 0 }) {
+			return errors.New(o.Text + ", and remove it from the statement")
+		}
+	}
 	if len(r.Columns) == 0 {
 		for i := range source.Columns {
 			c, err := p.defaultColumn(&source.Columns[i], slices.Contains(source.Key, i))

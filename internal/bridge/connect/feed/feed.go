@@ -42,6 +42,16 @@ type Table struct {
 	Columns []Column `json:"columns"`
 	// Key has the positions of the key's columns, in the order of the key.
 	Key []int `json:"key"`
+	// Omissions are for the statement that declares the table. A feed's records do not have them.
+	Omissions []Omission `json:"-"`
+}
+
+// Omission is a part of the database's table that a feed cannot have.
+type Omission struct {
+	// Column names a column that is missing. It is empty if rows are.
+	Column string
+	// Text names the part, the cause and the cure.
+	Text string
 }
 
 // Column is a column of a Table.

@@ -129,6 +129,10 @@ type Publication struct {
 	Partitions map[uint32][]Table
 	// Indexes has the unique indexes of tables and partitions, by their OIDs.
 	Indexes map[uint32][]UniqueIndex
+	// Children has the tables that inherit from each table, also indirectly, with only their OIDs and names.
+	Children map[uint32][]Table
+	// Generated has the generated columns of each table that the stream lacks, unless a column list has left them out.
+	Generated map[uint32][]GeneratedColumn
 	// Version changes when the publication is created again, and when its parameters or its owner are set.
 	Version string
 	// Superuser says that the user may publish all tables. WithoutIdentity names a table of the database whose
@@ -144,6 +148,13 @@ type Publication struct {
 	Unstarted uint32
 	// SchemasPublished has the transactions that have put schemas into the publication.
 	SchemasPublished []uint32
+}
+
+// GeneratedColumn is a generated column that a publication lacks.
+type GeneratedColumn struct {
+	Name string
+	// Publishable says that the publication's parameter publish_generated_columns can add it.
+	Publishable bool
 }
 
 // Table is a table that a publication could have.

@@ -111,29 +111,9 @@ func (e *emitter) fillUnchanged(ctx context.Context, t *table, m *pgoutput.Messa
 	if m.OldIsFull || e.repeating {
 		return nil
 	}
-	var missing []int
-	var names, key []string
-	var keyValues [][]byte
-	for i, cell := range m.New {
-		switch c := &t.columns[i]; {
-		case c.inIdentity && cell.Unchanged:
-			key, keyValues = append(key, c.name), append(keyValues, m.Old[i].Text)
-		case c.inIdentity:
-			key, keyValues = append(key, c.name), append(keyValues, cell.Text)
-		case cell.Unchanged && c.mapping != nil:
-			missing, names = append(missing, i), append(names, c.name)
-		}
-	}
-	if missing == nil {
-		return nil
-	}
-	found, err := db.Lookup(ctx, t.OID, names, key, keyValues)
-	if found == nil || err != nil {
+	cells, err := e.readUnchanged(ctx, t, m, db)
+	if cells == nil {
 		return err
-	}
-	cells := slices.Clone(m.New)
-	for n, i := range missing {
-		cells[i] = pgoutput.Cell{Text: found[n]}
 	}
 	filled, err := t.parse(cells, m.Old, false, &e.arena)
 	copy(after, filled)

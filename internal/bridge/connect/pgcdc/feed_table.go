@@ -50,7 +50,11 @@ func (c *connector) DescribeTable(ctx context.Context, name string) (*feed.Table
 	if err != nil {
 		return nil, err
 	}
-	return t.describe(ctx, db)
+	described, err := t.describe(ctx, db)
+	if err == nil {
+		described.Omissions = c.feedOmissions(&p, t.Table)
+	}
+	return described, err
 }
 
 // findFedTable returns the table with a name. The error may be an unfeedable.

@@ -43,13 +43,18 @@ type followedFeed struct {
 	// database still has the transactions that were shown, so the feed is not stored.
 	snapshotEnd LSN
 	shown       Shown
+	// lookupEnd is like snapshotEnd for the values that were read from the table to complete an insert (unchanged.go).
+	lookupEnd LSN
 }
+
+// isStored reports whether the stream has passed all that the feed has read from the table.
+func (f *followedFeed) isStored() bool { return f.snapshotEnd == 0 && f.lookupEnd == 0 }
 
 // appendFeeds appends nothing unless there is a feed to store.
 func appendFeeds(dst []byte, feeds []followedFeed) []byte {
 	count := uint(0)
 	for i := range feeds {
-		if feeds[i].snapshotEnd == 0 {
+		if feeds[i].isStored() {
 			count++
 		}
 	}
@@ -58,7 +63,7 @@ func appendFeeds(dst []byte, feeds []followedFeed) []byte {
 	}
 	dst = codec.AppendUvarint(append(dst, feedsVersion), count)
 	for i := range feeds {
-		if f := &feeds[i]; f.snapshotEnd == 0 {
+		if f := &feeds[i]; f.isStored() {
 			for _, n := range [...]uint64{f.reader, f.revision, uint64(f.oid), f.shape} {
 				dst = codec.AppendUvarint(dst, n)
 			}
@@ -217,7 +222,7 @@ func (r *run) snapshotFeed(ctx context.Context, f dueFeed, end LSN) error {
 		return fmt.Errorf("take a snapshot of %q: %w", f.table, err)
 	}
 	r.appendToFeed(f.Feed, millis, &feed.Record{Kind: feed.End})
-	r.at.feeds = append(slices.Clip(r.at.feeds), followedFeed{f.Reader, f.Revision, t.OID, t.shape, t, end, shown})
+	r.at.feeds = append(slices.Clip(r.at.feeds), followedFeed{f.Reader, f.Revision, t.OID, t.shape, t, end, shown, 0})
 	return nil
 }
 
@@ -229,7 +234,7 @@ func (s *stream) feedChange(table uint32, m *pgoutput.Message) {
 		if f.oid != table || s.repeating || s.commit < f.snapshotEnd && precedes(xid, f.shown.Next) && !f.shown.Running[xid] {
 			continue
 		}
-		if !f.table.isSentAs(s.sentColumns[table]) || !f.table.setChange(&s.fed, m) {
+		if !f.table.isSentAs(s.sentColumns[table]) || !f.table.setChange(&s.fed, m) || s.mayMoveLookedUp(f) {
 			s.at.doubtFeeds(table)
 			s.tablesDue = true
 			return
@@ -301,6 +306,9 @@ func (s *stream) tendFeeds(ctx context.Context) (err error) {
 			s.at.feeds, s.mustAdvance = slices.Clone(s.at.feeds), true
 			s.at.feeds[i].snapshotEnd, s.at.feeds[i].shown = 0, Shown{}
 		}
+	}
+	if err := s.endLookups(ctx); err != nil {
+		return err
 	}
 	if s.isFlushDue() {
 		isFirst := s.flush.number == 0 // the last session may have ended within a flush

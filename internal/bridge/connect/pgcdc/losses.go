@@ -137,6 +137,9 @@ func (c *connector) lossyColumns(t *table) (problems []plugin.Problem) {
 // lossFacts returns the status's facts about what the topics lack.
 func (r *run) lossFacts() []plugin.Fact {
 	facts := []plugin.Fact{r.at.losses.fact()}
+	if r.omissions.Number > 0 {
+		facts = append(facts, r.omissions)
+	}
 	if r.nulls > 0 {
 		facts = append(facts, plugin.Fact{Name: "values_written_as_null", Number: r.nulls})
 	}

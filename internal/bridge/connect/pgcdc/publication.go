@@ -122,6 +122,9 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 		err = s.findHiddenIdentities(ctx, &p)
 	}
 	if err == nil {
+		err = s.listOmissions(ctx, &p)
+	}
+	if err == nil {
 		p.Indexes, err = s.uniqueIndexes(ctx, 0)
 	}
 	if err != nil {

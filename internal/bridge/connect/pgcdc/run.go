@@ -21,6 +21,8 @@ type run struct {
 	encoded []byte
 	// warning says which tables match the filters and cannot be captured.
 	warning string
+	// omissions is the result of findOmissions.
+	omissions plugin.Fact
 	// lossy has the warnings of lossyColumns for each table, and nulls counts the values that were written as null.
 	lossy map[string]string
 	nulls int64
@@ -190,6 +192,7 @@ func (r *run) choose(p *Publication) (captured []Table, err error) {
 	if text := joinProblems(warnings); text != r.warning {
 		r.warning, r.warningsChanged = text, true
 	}
+	r.findOmissions(p, captured)
 	return captured, nil
 }
 

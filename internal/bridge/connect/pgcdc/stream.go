@@ -187,6 +187,9 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 			if m.Kind == pgoutput.Insert && !s.repeating && s.isSignalTable(t.Table) {
 				s.signal(m.New)
 			}
+			if err := s.completeInsert(ctx, t, m); err != nil {
+				return err
+			}
 			messages := s.messages
 			err = s.change(ctx, t, m, s.db)
 			if s.commit < s.at.routedBefore && s.messages != messages {

@@ -102,15 +102,16 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 func (c *connector) validateTables(ctx context.Context, db Database, p *Publication) []plugin.Problem {
 	var errs, warnings []plugin.Problem
 	var columns []string
-	captured, owners := 0, c.topicOwners(p)
+	var captured []Table
+	owners := c.topicOwners(p)
 	for _, t := range p.Tables {
 		if !c.matches(t) {
 			continue
 		}
 		switch problem := c.tableProblem(p, owners, t); {
 		case problem == nil:
-			captured++
-			if captured > maxDescribedTables {
+			captured = append(captured, t)
+			if len(captured) > maxDescribedTables {
 				continue
 			}
 			d, err := db.Describe(ctx, t.OID)
@@ -128,15 +129,19 @@ func (c *connector) validateTables(ctx context.Context, db Database, p *Publicat
 			for _, column := range d.Columns {
 				columns = append(columns, t.String()+"."+column.Name)
 			}
+			for _, column := range p.Generated[t.OID] {
+				columns = append(columns, t.String()+"."+column.Name)
+			}
 		case !problem.Warning:
 			errs = append(errs, *problem)
 		case c.namesTables():
 			warnings = append(warnings, *problem)
 		}
 	}
-	if captured == 0 && errs == nil {
+	warnings = append(warnings, c.omissionWarnings(p, captured, nil)...)
+	if captured == nil && errs == nil {
 		warnings = append(warnings, warning("table.include.list", noTables))
-	} else if captured <= maxDescribedTables {
+	} else if len(captured) <= maxDescribedTables {
 		warnings = slices.Concat(c.columns.include.unmatched("column.include.list", columns),
 			c.columns.exclude.unmatched("column.exclude.list", columns), warnings)
 	}

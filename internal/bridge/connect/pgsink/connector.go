@@ -85,7 +85,7 @@ func Class(open func() Database) *plugin.Class {
 		Names: []string{"io.debezium.connector.jdbc.JdbcSinkConnector", confluentClass},
 		Title: "PostgreSQL sink",
 		Doc:   "Inserts, updates and deletes rows of tables, once for each record.",
-		Sink:  true, OmitsHeaders: true, Orders: true, Flushes: true, RefusesBinaryText: true,
+		Sink:  true, OmitsHeaders: true, Orders: true, Flushes: true, RefusesBinaryText: true, NeedsTypes: true,
 		Settings: table, CheckCopy: checkCopy,
 		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			return newConnector(config, host, open)

@@ -246,7 +246,9 @@ func (w *writer) tableFor(ctx context.Context, name Name, fields []field, c *cha
 			return nil, err
 		}
 	}
-	if t == nil {
+	if from := w.task.SQLTopic(c.record.Input); t == nil && w.creates && from.AvroCopy != "" {
+		return nil, fmt.Errorf("the table %s does not exist, and %s", name.sql(), from.UntypedProblem(w.partitions[c.record.Input].Topic))
+	} else if t == nil {
 		return nil, missingTable(name)
 	}
 	if i := lacks(t); i >= 0 {

@@ -27,6 +27,8 @@ type Class struct {
 	Unordered bool
 	// Orders says that a sink uses OrderingTask. All its tasks start anew when one of their topics gets more partitions.
 	Orders bool
+	// NeedsTypes says that a sink creates typed columns from its records' schemas, and reads dates, times and bytes by them.
+	NeedsTypes bool
 	// Captures says that New returns a Capturer.
 	Captures bool
 	// Flushes says that FLUSH name waits for a sink. It must advance without waiting for more records.

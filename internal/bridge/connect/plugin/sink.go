@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
@@ -161,6 +162,23 @@ type SQLTopic struct {
 	// KeyColumn names the only column of a key without a window. It is empty for a sink with transforms, which may replace the key.
 	KeyColumn string
 	Window    KeyWindow
+	// KeyFormat and ValueFormat are SQL's names of the formats. The column's type follows KAFKA, after a space. They are
+	// empty if there are no columns, or if those may form the envelope of Connect's JSON.
+	KeyFormat, ValueFormat string
+	// AvroCopy is the statement that copies a table in plain JSON to its topic's name with AvroSuffix, or else empty.
+	AvroCopy string
+	// Connector and SourceTable name the source of a captured table.
+	Connector, SourceTable string
+}
+
+// AvroSuffix ends the names of the table and the topic that SQLTopic.AvroCopy creates.
+const AvroSuffix = "_AVRO"
+
+// UntypedProblem says how a sink of a class with NeedsTypes can get the rows of a topic with an AvroCopy.
+func (t *SQLTopic) UntypedProblem(topic string) string {
+	return fmt.Sprintf("SQL writes %q as plain JSON, from which the sink can neither create a table nor read dates, times and bytes. "+
+		"Run the statement %s; then let the sink read %s instead, and set key.converter=AvroConverter value.converter=AvroConverter",
+		topic, t.AvroCopy, topic+AvroSuffix)
 }
 
 // KeyWindow describes the keys of a topic that a SQL query writes.
