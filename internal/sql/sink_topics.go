@@ -40,8 +40,9 @@ func SinkTopics(now *metadata.JobsAndRelations, tenant string) map[string]plugin
 // describeFormats sets the fields from which connectors word their advice about the topic of a query.
 func describeFormats(t *plugin.SQLTopic, r *plan.Relation) {
 	name := func(spec format.Spec, columns []types.Field) string {
+		mayBeEnvelope := spec.Name == format.JSON && slices.ContainsFunc(columns, func(c types.Field) bool { return c.Name == "payload" })
 		switch {
-		case len(columns) == 0 || slices.ContainsFunc(columns, func(c types.Field) bool { return c.Name == "payload" }) && spec.Name == format.JSON:
+		case len(columns) == 0 || mayBeEnvelope:
 			return ""
 		case spec.Name == format.Kafka:
 			return fmt.Sprint(spec.Name, " ", columns[0].Type)

@@ -84,9 +84,10 @@ func (p *planner) capture(s *syntax.Create, old, r *Relation) error {
 // checks them as the query will.
 func (p *planner) takeColumns(r *Relation, source *feed.Table) error {
 	for _, o := range source.Omissions {
+		isOmitted := func(c Column) bool { return strings.EqualFold(c.Name, o.Column) && sourceColumn(source, c.Name) < 0 }
 		if o.Column == "" || len(r.Columns) == 0 {
 			p.warn("The table differs from its source: " + o.Text + ".")
-		} else if slices.ContainsFunc(r.Columns, func(c Column) bool { return strings.EqualFold(c.Name, o.Column) && sourceColumn(source, c.Name) < 0 }) {
+		} else if slices.ContainsFunc(r.Columns, isOmitted) {
 			return errors.New(o.Text + ", and remove it from the statement")
 		}
 	}

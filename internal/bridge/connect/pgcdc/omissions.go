@@ -13,9 +13,6 @@ import (
 // A SELECT in PostgreSQL can show more of a table than its stream has: the rows of the tables that inherit from it, and
 // generated columns. This file finds these omissions in the catalog, and words their warnings.
 
-// maxNamedChildren bounds the children that a warning names.
-const maxNamedChildren = 3
-
 // childrenQuery pairs each table with its direct and indirect inheritance children. Only its own session sees a temporary one.
 const childrenQuery = `
 WITH RECURSIVE links AS (
@@ -79,10 +76,10 @@ func (c *connector) missingColumns(p *Publication, t Table) (missing []feed.Omis
 // lacksChildren starts the warning about the inheritance children of a table.
 func lacksChildren(t Table, children []Table) string {
 	names := ""
-	for _, child := range children[:min(len(children), maxNamedChildren)] {
+	for _, child := range children[:min(len(children), maxTableProblems)] {
 		names += fmt.Sprintf(", %q", child)
 	}
-	if more := len(children) - maxNamedChildren; more > 0 {
+	if more := len(children) - maxTableProblems; more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
 	return fmt.Sprintf("%q is captured without the rows of its inheritance children (%s), like SELECT FROM ONLY", t, names[len(", "):])
