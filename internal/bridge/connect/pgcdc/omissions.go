@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -75,14 +77,14 @@ func (c *connector) missingColumns(p *Publication, t Table) (missing []feed.Omis
 
 // lacksChildren starts the warning about the inheritance children of a table.
 func lacksChildren(t Table, children []Table) string {
-	names := ""
+	var names []string
 	for _, child := range children[:min(len(children), maxTableProblems)] {
-		names += fmt.Sprintf(", %q", child)
+		names = append(names, strconv.Quote(child.String()))
 	}
 	if more := len(children) - maxTableProblems; more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
+		names = append(names, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("%q is captured without the rows of its inheritance children (%s), like SELECT FROM ONLY", t, names[len(", "):])
+	return fmt.Sprintf("%q is captured without the rows of its inheritance children (%s), like SELECT FROM ONLY", t, strings.Join(names, ", "))
 }
 
 const captureChildrenInSQL = ": give each child a captured SQL table of its own, which needs a primary key"
