@@ -100,7 +100,9 @@ func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n.until("the publishers are blocked", func() bool { return strings.Count(n.askHTTP("GET /api/connections", ""), `"state":"blocked"`) == 2 })
+	n.until("the publishers are blocked", func() bool {
+		return strings.Count(n.askHTTP("GET /api/connections", ""), `"state":"blocked"`) == len(publishers)
+	})
 	if got := n.retainedOn("replaced"); strings.Contains(got, "now") {
 		t.Errorf("%q is retained before it can be routed", got)
 	}
