@@ -32,6 +32,8 @@ type Exported struct {
 	ValueColumns map[string]int `json:"value_columns,omitempty"`
 	// Written says that a query which is gone has written the stream's topic, so its partitions are not in time order.
 	Written bool `json:"written,omitempty"`
+	// Database is that of a declared or captured table. With it, an import needs no database.
+	Database *plan.Database `json:"database,omitempty"`
 }
 
 // Described is an exported statement with what it defines.
@@ -79,6 +81,7 @@ func (e *Engine) ExportDescribed(tenant string) (all []Described, _ error) {
 			all = append(all, Described{Exported: x, Name: r.Name, IsType: true})
 		case !missing[r.Name] && !r.builtIn():
 			x.Statement, x.Written = declaration(r.declared), e.hadWriter(tenant, d, r.declared)
+			x.Database = r.declared.Database
 			all = append(all, Described{Exported: x, Name: r.Name, IsTable: r.declared.Table})
 		}
 	}
@@ -92,11 +95,12 @@ func (e *Engine) ExportDescribed(tenant string) (all []Described, _ error) {
 		delete(missing, q.spec.Plan.Sink.Relation)
 		x := describeExport(q, stages)
 		x.Exported = Exported{
-			Statement: q.spec.Statement, Properties: q.spec.Properties, Owner: q.Owner.Name, OwnerDeleted: q.Owner.Deleted,
+			Statement: q.spec.Statement, Properties: q.spec.Plan.Pinned(q.spec.Properties, d.declared),
+			Owner: q.Owner.Name, OwnerDeleted: q.Owner.Deleted,
 			Paused: stateOf(q.Job) == Paused, Types: d.formerTypes(q), ValueColumns: d.knownColumns(q.spec.Plan),
 		}
 		if r := d.relation(x.Name); q.spec.Feed != nil && r != nil && r.declared != nil {
-			x.Statement = capturedDeclaration(r.declared)
+			x.Statement, x.Database = capturedDeclaration(r.declared), r.declared.Database
 		}
 		all = append(all, x)
 	}
@@ -212,6 +216,10 @@ func withClause(r *plan.Relation) (with []string) {
 	if usual, _ := (format.Spec{Name: r.ValueFormat.Name}).WithWrapping(1, nil); r.ValueFormat.Unwrapped && !usual.Unwrapped {
 		with = append(with, "WRAP_SINGLE_VALUE=false")
 	}
+	if len(r.Layout().KeyColumns) == 1 && !r.KeyFormat.Unwrapped && r.KeyFormat.Name.CanUnwrap() && r.KeyFormat.SchemaID == 0 {
+		with = append(with, "WRAP_SINGLE_KEY=true")
+	}
+	add("SEMANTICS", r.Semantics)
 	add("WINDOW_TYPE", string(r.KeyFormat.Window))
 	if r.KeyFormat.WindowSize > 0 {
 		add("WINDOW_SIZE", syntax.FormatDuration(time.Duration(r.KeyFormat.WindowSize)*time.Millisecond))

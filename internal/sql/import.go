@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -17,10 +18,11 @@ type imported struct {
 	// owner replaces the session's principal as the owner of what the statement creates.
 	owner  *job.Owner
 	paused bool
-	// types, valueColumns and written are those of Exported.
+	// types, valueColumns, written and database are those of Exported.
 	types        map[string]*types.Type
 	valueColumns map[string]int
 	written      bool
+	database     *plan.Database
 }
 
 // Import executes an exported statement with the rights of the session's principal, and sets its
@@ -54,7 +56,7 @@ func (s *Session) Import(ctx context.Context, x Exported, owner access.Principal
 	if err != nil {
 		return err
 	}
-	s.imported = imported{new(metadata.OwnerOf(owner)), x.Paused, named, x.ValueColumns, x.Written}
+	s.imported = imported{new(metadata.OwnerOf(owner)), x.Paused, named, x.ValueColumns, x.Written, x.Database}
 	if x.OwnerDeleted {
 		s.imported.owner = &job.Owner{Name: x.Owner, Stored: true, Deleted: true}
 	}

@@ -177,7 +177,7 @@ func (p *entityPrinter) source(d *ksqltypes.SourceDescription) {
 		"Name", d.Name, "Type", strings.ToLower(d.Type),
 		"Topic", d.Topic+", "+command.Plural(d.Partitions, "partition"), "Key format", d.KeyFormat,
 		"Value format", d.ValueFormat, "Window", *cmp.Or(d.WindowType, new(string)), "Timestamp", d.Timestamp, "Owner", d.Owner,
-		"Connector", d.Connector, "Source table", d.SourceTable,
+		"Connector", d.Connector, "Source table", d.SourceTable, "Semantics", d.Semantics,
 	)
 	p.columns(d.Fields)
 	if len(d.WriteQueries) > 0 {

@@ -39,6 +39,8 @@ type SourceDescription struct {
 	// Addition: Connector fills a captured table, from the database's table SourceTable.
 	Connector   string `json:"connector,omitempty"`
 	SourceTable string `json:"sourceTable,omitempty"`
+	// Addition: Semantics is "postgres" if queries inherit those from the stream or table.
+	Semantics string `json:"semantics,omitempty"`
 }
 
 // Field is a column, or a field of a STRUCT.

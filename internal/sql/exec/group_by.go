@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -158,9 +159,11 @@ func (o *groupBy) see(call int, args []byte, change int) bool {
 
 func (o *groupBy) advance(watermark int64) { o.ended = watermark == endOfTime }
 
-// resume gives a query over history without GROUP BY its one row, even if it has read no rows.
+// resume gives a query over history without GROUP BY its one row, even if it has read no rows. With the
+// semantics postgres, any other query has that row from its start.
 func (o *groupBy) resume() (more bool, err error) {
-	if o.ended && o.step.Keys == 0 && o.c.config.ID.Index == 0 {
+	atStart := o.c.plan.Postgres() && o.c.plan.Mode != plan.History && o.past == nil
+	if (o.ended || atStart) && o.step.Keys == 0 && o.c.config.ID.Index == 0 {
 		if _, found := o.groups.Get(nil); !found {
 			o.load(nil)
 			stored, _ := o.encode()

@@ -110,6 +110,9 @@ func (e *evaluator) consume(b *batch) error {
 			e.c.lambdas.spent += work
 			continue
 		}
+		if len(e.c.problems) > problems && e.c.failsAtExpression() {
+			return fmt.Errorf("computing a row: %w", e.c.problems[problems].Err)
+		}
 		e.c.lambdas.left -= work
 		if size > stepOutputBytes || work > stepLambdaSteps/2 {
 			e.rows = max(1, n/2)
@@ -129,6 +132,12 @@ func (e *evaluator) fail(row int, err error) {
 	if e.part.kind[row] != rowPrevious { // a previous row was counted when it was new
 		e.c.expressionFailed(e.part.originOf(row), err)
 	}
+}
+
+// failsAtExpression reports whether an expression that fails ends the query, as it does in PostgreSQL. A query that
+// goes on running must outlast the row.
+func (c *taskContext) failsAtExpression() bool {
+	return c.plan.Postgres() && (c.plan.Mode == plan.History || c.plan.Mode == plan.Pull)
 }
 
 func (c *taskContext) expressionFailed(origin int, err error) {

@@ -12,13 +12,19 @@ import (
 // Check returns the typed form of an expression. The literal NULL has types.NullType. A nil scope
 // has no columns and no declared types. The error is a *syntax.Error, or one of the scope's.
 func Check(e syntax.Expr, scope Scope) (*Node, error) {
-	return checkAll(e, scope, func(_ *checker, n *Node) *Node { return n })
+	return checkAll(e, scope, func(c *checker, n *Node) *Node {
+		c.pg.noteNulls(n, false)
+		return n
+	})
 }
 
 // CheckCondition is Check for an expression that must be a BOOLEAN. The error names the clause,
 // such as "WHERE".
 func CheckCondition(e syntax.Expr, scope Scope, clause string) (*Node, error) {
-	return checkAll(e, scope, func(c *checker, n *Node) *Node { return c.condition(e, n, clause) })
+	return checkAll(e, scope, func(c *checker, n *Node) *Node {
+		c.pg.noteNulls(n, true)
+		return c.condition(e, n, clause)
+	})
 }
 
 // CheckAs is Check for a value that is stored in a column of type t, as by INSERT VALUES.
@@ -30,6 +36,7 @@ func CheckAs(e syntax.Expr, scope Scope, t *types.Type) (*Node, error) {
 // checker checks one expression. Its methods report a mistake by calling fail.
 type checker struct {
 	scope Scope
+	pg    *Postgres
 	// variables are the parameters of the enclosing lambdas, from the outermost on.
 	variables []types.Field
 	steps     int
@@ -68,6 +75,9 @@ func checkAll(e syntax.Expr, scope Scope, finish func(*checker, *Node) *Node) (_
 		scope = emptyScope{}
 	}
 	c := &checker{scope: scope}
+	if s, ok := scope.(PostgresScope); ok {
+		c.pg = s.Postgres()
+	}
 	n := c.fold(finish(c, c.check(e)))
 	if n.size() > maxNodes {
 		failTooLarge(e)
@@ -152,7 +162,7 @@ func (c *checker) checkNode(e syntax.Expr) *Node {
 	case *syntax.Case:
 		return c.caseOf(e)
 	case *syntax.Cast:
-		return c.cast(e, c.check(e.X), must(e.Type.Resolve(c.scope.Type)))
+		return c.explicitCast(e, c.check(e.X), must(e.Type.Resolve(c.scope.Type)))
 	case *syntax.Call:
 		return c.function(e)
 	case *syntax.Subscript:
@@ -235,8 +245,8 @@ func (c *checker) share(n *Node, use func(*Node) *Node) *Node {
 	if len(n.Args) == 0 {
 		return use(n)
 	}
-	body := use(&Node{Op: OpVariable, Type: n.Type, Index: len(c.variables)})
-	return &Node{Op: OpLet, Type: body.Type, Index: len(c.variables), Args: []*Node{n, body}}
+	body := use(&Node{Op: OpVariable, Type: n.Type, Index: len(c.variables), Origin: n.Origin})
+	return &Node{Op: OpLet, Type: body.Type, Index: len(c.variables), Args: []*Node{n, body}, Origin: body.Origin}
 }
 
 func (c *checker) caseOf(e *syntax.Case) *Node {
@@ -345,11 +355,19 @@ func (c *checker) call(at syntax.Node, name string, args ...*Node) *Node {
 	for i, arg := range args {
 		args[i] = c.fold(arg)
 	}
-	s, err := function.Resolve(name, Arguments(args))
+	if c.pg != nil {
+		return c.postgresCall(at, name, args)
+	}
+	return c.resolve(at, &Node{Op: OpCall, Name: name, Args: args})
+}
+
+// resolve gives a new call its type.
+func (c *checker) resolve(at syntax.Node, n *Node) *Node {
+	s, err := function.Resolve(n.Function(), Arguments(n.Args))
 	if err != nil {
 		fail(at, "%v", err)
 	}
-	n := &Node{Op: OpCall, Type: s.Result, Name: name, Args: args}
+	n.Type = s.Result
 	if s.Volatile {
 		return n
 	}

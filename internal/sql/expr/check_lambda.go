@@ -24,6 +24,7 @@ func (c *checker) startLambdaCall(e *syntax.Call, arrayUsage, mapUsage string) l
 	if len(e.Args) == 0 {
 		fail(e, "%s needs arguments; write %s or %s", e.Name, arrayUsage, mapUsage)
 	}
+	c.pg.Lacks(e.Name)
 	n := c.fold(c.check(e.Args[0]))
 	if n.Type.Kind == types.Map {
 		return lambdaCall{e, n, []*types.Type{n.Type.Key, n.Type.Elem}, mapUsage}

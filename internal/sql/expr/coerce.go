@@ -20,6 +20,9 @@ func (c *checker) literal(e *syntax.Literal) *Node {
 	case types.String:
 		return Constant(types.Value{Bytes: []byte(e.Text)}, types.StringType)
 	case types.Double:
+		if c.pg.Removes(function.Exponents) {
+			break
+		}
 		f, _ := strconv.ParseFloat(e.Text, 64) // the parser has checked it
 		return Constant(types.DoubleValue(f), types.DoubleType)
 	default:
@@ -184,6 +187,7 @@ func (c *checker) coerce(at syntax.Node, n *Node, t *types.Type) *Node {
 	case t.Kind == types.Boolean:
 		return booleanOf(at, string(n.Bytes))
 	}
+	c.noteTimeText(n)
 	v, err := Evaluate(&function.Context{Arena: &c.arena}, &Node{Op: OpCast, Type: t, Args: []*Node{n}})
 	if err != nil {
 		example := map[types.Kind]string{types.Date: "2030-12-31", types.Time: "23:59:00", types.Timestamp: "2030-12-31T23:59:00"}

@@ -40,6 +40,9 @@ func (c *compiler) compile(n *Node) (evaluator, error) {
 	case OpCall:
 		return c.call(n, o)
 	case OpCast:
+		if s, _ := function.PostgresCast(n.Args[0].Type, n.Type); n.Postgres && s != nil {
+			return &call{operands: o, scalar: s}, nil
+		}
 		return newCast(o, n.Args[0].Type)
 	case OpAnd:
 		return &logical{operands: o}, nil
@@ -120,11 +123,14 @@ func (c *compiler) in(n *Node) (_ evaluator, err error) {
 	e.compare = func(a, b types.Value) int { return function.Compare(n.Args[0].Type, a, b) }
 	slices.SortFunc(e.constants, e.compare)
 	e.operands, err = c.operands(n.Type, computed)
+	if n.Postgres {
+		return &threeValuedIn{e}, err
+	}
 	return e, err
 }
 
 func (c *compiler) call(n *Node, o operands) (evaluator, error) {
-	s, err := function.Resolve(n.Name, Arguments(n.Args))
+	s, err := function.Resolve(n.Function(), Arguments(n.Args))
 	if err != nil {
 		return nil, err
 	}

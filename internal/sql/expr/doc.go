@@ -13,4 +13,6 @@
 //   - If an operand of COALESCE, IFNULL or a constructor such as STRUCT(...) fails, the error
 //     is reported, but only that operand is NULL.
 //   - Inside a lambda, arithmetic on NULL is an error. Elsewhere its result is NULL.
+//
+// With a PostgresScope, Check also compares the expression with PostgreSQL: see Postgres.
 package expr

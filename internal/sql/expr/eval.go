@@ -149,3 +149,17 @@ func (e *in) eval(f *frame, rows []int) *types.Vector {
 	}
 	return out
 }
+
+// threeValuedIn is NULL instead of false if the tested value or an entry of the list is NULL.
+type threeValuedIn struct{ *in }
+
+func (e *threeValuedIn) eval(f *frame, rows []int) *types.Vector {
+	out := e.in.eval(f, rows)
+	listsNull := len(e.constants) > 0 && e.constants[0].Null
+	for _, row := range rows {
+		if out.Ints[row] == 0 {
+			out.Null[row] = listsNull || slices.ContainsFunc(e.vectors, func(v *types.Vector) bool { return v.Null[row] })
+		}
+	}
+	return out
+}

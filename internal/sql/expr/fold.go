@@ -9,7 +9,11 @@ import (
 
 // node returns an operation, or its value if all operands are constant.
 func (c *checker) node(op Op, t *types.Type, args ...*Node) *Node {
-	return c.compute(&Node{Op: op, Type: t, Args: c.foldEach(args)})
+	n := &Node{Op: op, Type: t, Args: c.foldEach(args)}
+	if c.pg != nil {
+		return c.postgresNode(n)
+	}
+	return c.compute(n)
 }
 
 // fold computes a constructor of constants. Constructors stay apart until they are used,

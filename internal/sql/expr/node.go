@@ -3,6 +3,7 @@ package expr
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -45,6 +46,10 @@ type Node struct {
 	// Index counts from 0. A variable's index is the number of variables around its declaration.
 	Index int    `json:"index,omitempty"`
 	Name  string `json:"name,omitempty"`
+	// Postgres selects the variant of a call, a cast or IN that gives PostgreSQL's result.
+	Postgres bool `json:"postgres,omitempty"`
+	// Origin is known only while a statement is planned.
+	Origin Origin `json:"-"`
 
 	Int   int64  `json:"int,omitempty,string"`
 	Bytes []byte `json:"bytes,omitempty"`
@@ -78,6 +83,14 @@ func And(conditions ...*Node) *Node {
 // Value returns the value of a constant.
 func (n *Node) Value() types.Value { return types.Value{Int: n.Int, Bytes: n.Bytes, Null: n.Null} }
 
+// Function returns the name by which function.Resolve finds the function of a call.
+func (n *Node) Function() string {
+	if n.Postgres {
+		return function.PostgresName(n.Name)
+	}
+	return n.Name
+}
+
 // Conjuncts returns the conditions that n joins with AND, or else n itself. A nil n has none.
 func (n *Node) Conjuncts() (all []*Node) {
 	if n == nil {
@@ -98,7 +111,8 @@ func (n *Node) Equal(o *Node) bool {
 		return n == o
 	}
 	return n.Op == o.Op && n.Index == o.Index && n.Name == o.Name && n.Int == o.Int && n.Null == o.Null &&
-		slices.Equal(n.Bytes, o.Bytes) && n.Type.Equal(o.Type) && slices.EqualFunc(n.Args, o.Args, (*Node).Equal)
+		n.Postgres == o.Postgres && slices.Equal(n.Bytes, o.Bytes) && n.Type.Equal(o.Type) &&
+		slices.EqualFunc(n.Args, o.Args, (*Node).Equal)
 }
 
 // Walk calls visit for n and, if that returns true, walks its operands. A nil n is skipped.

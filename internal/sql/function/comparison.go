@@ -41,10 +41,14 @@ func (b *binding) comparedType() (*types.Type, error) {
 	return t, nil
 }
 
+// outcomes returns an operator's result if x is less than, equal to, and greater than y.
+func outcomes(op string) [3]bool {
+	return [3]bool{strings.Contains(op, "<"), strings.Contains(op, "="), strings.Contains(op, ">")}
+}
+
 func bindComparison(b *binding) (rowFunc, error) {
 	t, err := b.comparedType()
-	// holds is the operator's result if x is less than, equal to, and greater than y.
-	holds := [3]bool{strings.Contains(b.name, "<"), strings.Contains(b.name, "="), strings.Contains(b.name, ">")}
+	holds := outcomes(b.name)
 	switch {
 	case err != nil:
 		return nil, err

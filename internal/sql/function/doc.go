@@ -14,6 +14,7 @@
 // compiled patterns, and is not safe for concurrent use: each task resolves its own.
 //
 // Results are standard SQL's, unless Context.Legacy asks for those that a stored plan has always had.
+// Where PostgreSQL has others, a function has a variant: see PostgresRule.
 //
 // Errors of resolving have no position; the caller adds it. Errors of running never quote a value.
 package function

@@ -39,7 +39,7 @@ func bind(name string, kind Kind, args []Arg) (best *binding, chosen *Signature,
 		return nil, nil, mismatch(f, args)
 	}
 	for i := range f.Signatures {
-		b := &binding{name: name, args: args, generics: map[string]*types.Type{}}
+		b := &binding{name: strings.TrimPrefix(name, postgresPrefix), args: args, generics: map[string]*types.Type{}}
 		if s := &f.Signatures[i]; b.matchAll(s) && (best == nil || b.cost < best.cost) {
 			best, chosen = b, s
 		}

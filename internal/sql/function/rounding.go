@@ -24,6 +24,7 @@ const (
 	up
 	nearest // halves go towards positive infinity
 	towardsZero
+	awayFromZero // to the nearest, and halves away from zero
 )
 
 // roundsAway reports whether dropping digits that are not all 0 raises the magnitude of the rest.
@@ -36,6 +37,8 @@ func (m rounding) roundsAway(negative bool, half int) bool {
 		return !negative
 	case nearest:
 		return half > 0 || half == 0 && !negative
+	case awayFromZero:
+		return half >= 0
 	default:
 		return false
 	}

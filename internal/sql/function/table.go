@@ -37,6 +37,8 @@ type Signature struct {
 	takesNull bool // the function decides what a NULL argument means
 	scalar    func(b *binding) (rowFunc, error)
 	aggregate func(b *binding) (accumulator, error)
+	// difference is what the signature of a variant removes: see PostgresRule.
+	difference Difference
 }
 
 // Param is a parameter. A variadic parameter takes any number of arguments, or none.
@@ -85,6 +87,7 @@ var table = sync.OnceValue(func() map[string]*Function {
 		defineArithmetic, defineComparisons, defineNumbers, defineRounding, defineText, defineMasks, defineSplits, defineEncodings,
 		defineRegexps, defineArrays, defineArraySets, defineMaps, defineJSON, defineTimes, defineTimeFormats, defineURLs,
 		defineNulls, defineTableFunctions, defineSums, defineWideSums, defineCollectors, defineSelectors, defineTableExtremes,
+		definePostgres,
 	} {
 		define(r)
 	}

@@ -71,7 +71,9 @@ type measure string
 const textUnits measure = "STRING"
 
 func (m measure) length(b []byte) (n int64) {
-	if m != textUnits {
+	if m == characters {
+		return int64(utf8.RuneCount(b))
+	} else if m != textUnits {
 		return int64(len(b))
 	}
 	for _, r := range string(b) {
@@ -82,7 +84,9 @@ func (m measure) length(b []byte) (n int64) {
 
 // offset returns the number of bytes in the first n units. A character is never split.
 func (m measure) offset(b []byte, n int64) int {
-	if m != textUnits {
+	if m == characters {
+		return characterOffset(b, n)
+	} else if m != textUnits {
 		return int(min(max(n, 0), int64(len(b))))
 	}
 	for i, r := range string(b) {

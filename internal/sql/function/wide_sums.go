@@ -17,11 +17,16 @@ func defineWideSums(r *registry) {
 	r.define(widePrefix+"SUM", "").
 		aggregate("value INT -> BIGINT", func(b *binding) (accumulator, error) { return bindSum(b, false), nil }).
 		aggregate("value DECIMAL -> DECIMAL", func(b *binding) (accumulator, error) {
-			b.result = types.DecimalOf(min(b.params[0].Precision+sumDigits, types.MaxPrecision), b.params[0].Scale)
+			b.result = sumType(b.params[0])
 			return bindSum(b, false), nil
 		})
 	r.define(widePrefix+"SUM_LIST", "").
 		aggregate("values ARRAY<INT> -> BIGINT", func(b *binding) (accumulator, error) { return bindSum(b, true), nil })
+}
+
+// sumType returns the type of a wide sum of a DECIMAL.
+func sumType(t *types.Type) *types.Type {
+	return types.DecimalOf(min(t.Precision+sumDigits, types.MaxPrecision), t.Scale)
 }
 
 // WideName returns the name under which an aggregate's call has a wider result than its argument, if there is one.
@@ -34,9 +39,12 @@ func WideName(name string, args []Arg) (_ string, ok bool) {
 	return widePrefix + name, ok
 }
 
-// WrittenName reverses WideName and RetractingName, and returns any other name unchanged.
+// WrittenName reverses WideName, RetractingName and PostgresName, and returns any other name unchanged.
 func WrittenName(name string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(name, widePrefix), retractingPrefix)
+	for _, prefix := range []string{widePrefix, retractingPrefix, postgresPrefix} {
+		name = strings.TrimPrefix(name, prefix)
+	}
+	return name
 }
 
 // summand returns the type of the numbers that a sum's argument holds.

@@ -90,13 +90,16 @@ func (b *builder) groupBy() error {
 		return syntax.Errorf(q.PartitionBy[0], "GROUP BY already sets the key: remove PARTITION BY")
 	}
 	keepsEmpty := len(q.GroupBy) > 0 && hasAggregate(q) && b.changing() && isDeclaredTable(b.op)
+	if b.postgresGroups(keepsEmpty) {
+		keepsEmpty = false
+	}
 	if p.mode == History && keepsEmpty && !p.currentRowsOnly {
 		p.retracts = true
 	} else if !p.needsPast {
 		p.settle(&b.flow)
 	}
 	a := &aggregateOp{input: newCompute(b.op)}
-	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History
+	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History || p.pg.On()
 	a.OfTable, a.rowKey = b.table && q.Window == nil, b.wholeKey()
 	a.dropsEmpty = a.Retract && a.Keys > 0 && !keepsEmpty
 	var err error
@@ -107,6 +110,7 @@ func (b *builder) groupBy() error {
 	for _, g := range a.groups {
 		id := a.input.define(p, syntax.Format(g.written), g.node, false)
 		a.inputKeys, a.keys = append(a.inputKeys, id), append(a.keys, p.newColumn(p.columns[id].Name, g.node.Type, true))
+		p.columns[a.keys[len(a.keys)-1]].origin = g.node.Origin
 		b.keys = append(b.keys, key{id: a.keys[len(a.keys)-1], forms: []form{g}})
 	}
 	b.aggregate, b.below = a, b.scope.in("an aggregate's arguments")
@@ -175,7 +179,10 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 	if i := slices.IndexFunc(a.written, func(c Call) bool { return sameCall(c, written) }); i >= 0 {
 		return p.ref(a.results[i]), nil
 	}
-	name := p.aggregateName(call, args)
+	name, origin := p.postgresAggregate(call, args)
+	if name == "" {
+		name = p.aggregateName(call, args)
+	}
 	f, err := function.ResolveAggregate(name, expr.Arguments(args))
 	if err == nil && a.OfTable {
 		f, err = function.ResolveOverTable(name, expr.Arguments(args))
@@ -204,6 +211,7 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 		}
 	}
 	id := p.newColumn(syntax.Format(call), f.Result, false)
+	p.columns[id].origin = origin
 	a.written, a.Calls, a.results = append(a.written, written), append(a.Calls, stored), append(a.results, id)
 	return p.ref(id), nil
 }

@@ -32,7 +32,9 @@ type CaptureCatalog interface {
 	SourceTable(from *syntax.FromConnector, declared bool) (connector string, _ *feed.Table, _ error)
 }
 
-const captureProperties = "KAFKA_TOPIC PARTITIONS REPLICAS FORMAT KEY_FORMAT VALUE_FORMAT KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME "
+const captureProperties = "KAFKA_TOPIC PARTITIONS REPLICAS FORMAT KEY_FORMAT VALUE_FORMAT KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME SEMANTICS "
+
+const millisecondDigits = 3
 
 // capture completes a captured table, which replaces old unless that is nil.
 func (p *planner) capture(s *syntax.Create, old, r *Relation) error {
@@ -64,7 +66,7 @@ func (p *planner) capture(s *syntax.Create, old, r *Relation) error {
 			return syntax.Errorf(s.From, "%s cannot be captured: %v", s.From.Table, err)
 		}
 	}
-	if err := p.chooseCaptureFormats(r, old, w); err != nil {
+	if err := cmp.Or(p.describeCaptured(r, old, source), p.chooseCaptureFormats(r, old, w)); err != nil {
 		return err
 	}
 	stage := &Stage{Capture: r.Captured, Columns: slices.Concat(r.fields(PartKey), r.fields(PartValue))}
@@ -123,7 +125,6 @@ var defaultTypes = map[feed.Class]*types.Type{
 // defaultColumn returns the value column for a column of the source. A name that PostgreSQL takes without quotes needs
 // none here either.
 func (p *planner) defaultColumn(from *feed.Column, inKey bool) (Column, error) {
-	const millisecondDigits = 3
 	c := Column{Name: from.Name, Type: cmp.Or(defaultTypes[from.Class], types.StringType), Part: PartValue}
 	if upper := strings.ToUpper(c.Name); strings.ToLower(upper) == c.Name {
 		c.Name = upper

@@ -54,6 +54,9 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 	if p.mode == Push && len(q.OrderBy) > 0 {
 		return syntax.Errorf(q.OrderBy[0].Expr, "a query with EMIT never ends, so it cannot be sorted: remove EMIT, or use QUALIFY for the top rows")
 	}
+	if err := p.chooseSemantics(q); err != nil {
+		return err
+	}
 	s, err := p.query(q)
 	if err != nil {
 		return err

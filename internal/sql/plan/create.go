@@ -25,6 +25,11 @@ func (p *planner) create(s *syntax.Create, text string) error {
 	case old != nil && !s.OrReplace:
 		return syntax.Errorf(s.Name, "the %s %s already exists: drop it, or write CREATE OR REPLACE", old.Kind(), name)
 	}
+	for _, property := range s.With {
+		if property.Name == "SEMANTICS" { // parseWith reports a mistake in it
+			p.semanticsInWith = p.props.set(SemanticsProperty, property.Value.Text) == nil
+		}
+	}
 	if err := p.chooseRebuild(s, old); err != nil {
 		return err
 	}
@@ -48,9 +53,17 @@ func (p *planner) create(s *syntax.Create, text string) error {
 
 // declare completes a relation that is declared over a topic.
 func (p *planner) declare(s *syntax.Create, r *Relation) error {
-	w, err := parseWith(s, s.With, relationProperties+windowProperties)
+	w, err := parseWith(s, s.With, relationProperties+windowProperties+"WRAP_SINGLE_KEY")
 	if err != nil {
 		return err
+	}
+	if p.semanticsInWith && p.props.semantics == PostgresSemantics {
+		r.Semantics = PostgresSemantics
+	}
+	if r.postgres() || w.wrapKey {
+		if err := p.checkPostgres(); err != nil {
+			return err
+		}
 	}
 	r.Topic, r.KeyFormat, r.ValueFormat = w.topic, w.key, w.value
 	r.KeyFormat.Name, r.ValueFormat.Name = cmp.Or(w.key.Name, p.props.keyFormat), cmp.Or(w.value.Name, p.props.valueFormat)
@@ -176,6 +189,9 @@ func (p *planner) completeFormats(r *Relation, w *with) (err error) {
 	}
 	if r.KeyFormat, err = r.KeyFormat.WithWrapping(len(keys), nil); err != nil {
 		return errorAt(w, err)
+	}
+	if w.wrapKey && r.KeyFormat.Name.CanWrap() {
+		r.KeyFormat.Unwrapped = false
 	}
 	if k := &r.KeyFormat; k.Name == format.Avro && k.FullName == "" && k.SchemaID == 0 {
 		k.FullName = avroKeyName(r.Name)

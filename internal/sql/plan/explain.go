@@ -18,7 +18,7 @@ import (
 func (p *Plan) Explain() string {
 	var b strings.Builder
 	line := func(text string) { b.WriteString("  " + text + "\n") }
-	fmt.Fprintf(&b, "%s query\n", p.Mode)
+	fmt.Fprintf(&b, "%s query%s\n", p.Mode, when(p.Postgres(), " with postgres semantics"))
 	for i, s := range p.Stages {
 		fmt.Fprintf(&b, "stage %d\n", i)
 		line(explainInput(s) + when(s.InTimeOrder, ", in time order"))

@@ -184,7 +184,7 @@ func (b *builder) addInput(j *syntax.Join, right *input) error {
 // chooseJoin sets the kind of a join and its bounds. onKey and onRightKey say whether each side is joined on its key.
 func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, on equalities, onKey, onRightKey bool) error {
 	// Keys that have a NULL in one part do not match even if they are equal, so the two rows could not share a key.
-	keepsEqualKeys := op.LeftOuter && op.RightOuter && len(on.left) > 1 && len(b.bounds) == 0
+	keepsEqualKeys := op.LeftOuter && op.RightOuter && (len(on.left) > 1 || b.p.pg.On()) && len(b.bounds) == 0
 	switch {
 	case !b.table && !right.table:
 		op.Kind = StreamStream
@@ -345,6 +345,7 @@ func (b *builder) joinKeys(op *joinOp, right *input, on equalities, onKey bool) 
 		case op.RightOuter:
 			op.keys[i] = b.p.newColumn(c.Name, t, true)
 		}
+		b.p.columns[op.keys[i]].origin = b.p.columns[id].origin
 	}
 	b.bounds = slices.Concat(op.keys[len(on.left):], b.bounds[bounds:])
 }
@@ -367,6 +368,7 @@ func (b *builder) keyAfterJoin(op *joinOp, on equalities, onKey bool) {
 			b.fullJoinKeys = append(slices.Concat(b.fullJoinKeys, before.equal), on.left[i].node, on.right[i].node)
 		} else {
 			b.addForms(&k, before, on.left[i], on.right[i])
+			b.dropPaddedForms(&k, op)
 		}
 		k.forms = slices.DeleteFunc(k.forms, func(f form) bool {
 			return !f.node.Type.Equal(b.p.columns[id].Type) || slices.ContainsFunc(taken, f.matches)

@@ -88,6 +88,7 @@ func (b *builder) equality(e syntax.Expr, op *joinOp) (l, r form, err error) {
 		return l, r, syntax.Errorf(equal, "the sides of ON must have the same type, but %s is %s and %s is %s: CAST one of them",
 			syntax.Format(l.written), l.node.Type, syntax.Format(r.written), r.node.Type)
 	}
+	b.p.pg.Equates(l.node, r.node)
 	return l, r, checkKeyType(l)
 }
 

@@ -18,6 +18,7 @@ type column struct {
 	types.Field
 	// onDelete is set if the column has a value in a delete.
 	onDelete bool
+	origin   expr.Origin
 }
 
 // newColumn returns the id of a new column.
@@ -51,7 +52,11 @@ func partsOf(t *types.Type) int {
 	return parts
 }
 
-func (p *planner) ref(id int) *expr.Node { return expr.Column(id, p.columns[id].Type) }
+func (p *planner) ref(id int) *expr.Node {
+	n := expr.Column(id, p.columns[id].Type)
+	n.Origin = p.columns[id].origin
+	return n
+}
 
 func (p *planner) fields(ids []int) []types.Field {
 	fields := make([]types.Field, len(ids))
@@ -222,7 +227,7 @@ func (c *computeOp) define(p *planner, name string, n *expr.Node, key bool) int 
 	}
 	key = key && !slices.ContainsFunc(expr.Columns(n), func(id int) bool { return !p.columns[id].onDelete })
 	id := p.newColumn(name, n.Type, key)
-	c.defined[id] = n
+	c.defined[id], p.columns[id].origin = n, n.Origin
 	return id
 }
 

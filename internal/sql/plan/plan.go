@@ -8,9 +8,12 @@ import (
 )
 
 const (
-	// Version is the highest version of the plans that this program writes and runs. A plan has it only if it uses
-	// a form that release 1.0.0 would misread (version.go).
-	Version = 3
+	// Version is the highest version of the plans that this program writes and runs.
+	Version = postgresVersion
+	// postgresVersion is that of the plans that have Plan.Semantics.
+	postgresVersion = 4
+	// formsVersion is that of the other plans that use a form which release 1.0.0 would misread (version.go).
+	formsVersion = 3
 	// standardVersion is the first version with standard semantics.
 	standardVersion = 2
 	// firstVersion is the version of all relations, and of the plans for which Plan.Legacy is true.
@@ -37,8 +40,10 @@ const (
 // Plan is a query, ready to run. It is never changed after it is created, so it may be shared.
 // All durations in it are milliseconds.
 type Plan struct {
-	Version int  `json:"version"`
-	Mode    Mode `json:"mode"`
+	Version int `json:"version"`
+	// Semantics is PostgresSemantics, or "" if Version decides between standard and legacy.
+	Semantics string `json:"semantics,omitempty"`
+	Mode      Mode   `json:"mode"`
 	// Stages lists each stage after its inputs. Every stage but the last has an Exchange and is the
 	// input of exactly one stage. The last stage's rows go to Sink or Client; exactly one is set.
 	Stages   []*Stage `json:"stages"`

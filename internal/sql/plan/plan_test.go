@@ -214,7 +214,7 @@ func expressions(s *Step) (nodes []*expr.Node) {
 }
 
 func TestLaterVersionIsRefused(t *testing.T) {
-	if _, err := Decode([]byte(`{"version":4,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 4") {
+	if _, err := Decode([]byte(`{"version":5,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 5") {
 		t.Errorf("got %v", err)
 	}
 }

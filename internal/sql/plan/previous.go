@@ -61,13 +61,13 @@ func sameOnPrevious(a, b *Stage) bool {
 	})
 }
 
-// volatileFunction names a function in the steps whose result can differ for the same arguments, or
-// returns "".
-func volatileFunction(steps []*Step) (name string) {
+// volatileFunction names a function in the steps whose result can differ for the same arguments and that
+// matches, or returns "".
+func volatileFunction(steps []*Step, matches func(name string) bool) (name string) {
 	for _, step := range steps {
 		for _, n := range step.expressions() {
 			n.Walk(func(n *expr.Node) bool {
-				if n.Op == expr.OpCall {
+				if n.Op == expr.OpCall && matches(n.Name) {
 					if f, err := function.Resolve(n.Name, expr.Arguments(n.Args)); err == nil && f.Volatile {
 						name = n.Name
 					}
@@ -82,8 +82,10 @@ func volatileFunction(steps []*Step) (name string) {
 // handleVolatile adapts or refuses a plan that applies a function such as RANDOM to previous rows.
 func (p *Plan) handleVolatile(at syntax.Node) error {
 	for _, s := range p.Stages {
-		switch name := volatileFunction(s.stepsOnPrevious()); {
+		switch name := volatileFunction(s.stepsOnPrevious(), func(string) bool { return true }); {
 		case name == "":
+		case s.regroups() && readsClock(name):
+			return syntax.Errorf(at, "%s() changes with time, so the query could not take back a table's row when it changes: %s", name, clockAdvice)
 		case s.regroups():
 			return syntax.Errorf(at, "%s() gives another result each time, so the query could not take back a table's row when it changes: "+
 				"store the result with CREATE TABLE ... AS SELECT first, and group or join that table", name)

@@ -24,7 +24,9 @@ type properties struct {
 	topicPrefix            string
 	cacheBytes             int
 	tableFirstSet          bool
-	legacy                 bool
+	// semantics is "" if it is not set. legacy can also come from a query that the statement continues.
+	semantics string
+	legacy    bool
 }
 
 // CheckProperty returns an error if a property's value is invalid, or if its name is unknown. Other
@@ -52,7 +54,7 @@ func DefaultProperties() map[string]string {
 		"ksql.persistence.default.format.key": string(format.Kafka), "ksql.persistence.default.format.value": "",
 		"ksql.persistence.wrap.single.values": "", "ksql.timestamp.throw.on.invalid": "false",
 		"ksql.functions.collect_list.limit": collectLimit, "ksql.functions.collect_set.limit": collectLimit,
-		"polylog.idle.ms": strconv.Itoa(defaultIdle), "polylog.join.table.first": "", SemanticsProperty: "standard",
+		"polylog.idle.ms": strconv.Itoa(defaultIdle), "polylog.join.table.first": "", SemanticsProperty: standardSemantics,
 	}
 }
 
@@ -111,10 +113,8 @@ func (p *properties) set(name, value string) (err error) {
 		p.TableFirst, err = parseBool(value)
 		p.tableFirstSet = true
 	case SemanticsProperty:
-		p.legacy = strings.EqualFold(value, LegacySemantics)
-		if !p.legacy && !strings.EqualFold(value, "standard") {
-			err = errors.New("write 'standard' or 'legacy'")
-		}
+		p.semantics, err = parseSemantics(value)
+		p.legacy = p.semantics == LegacySemantics
 	default:
 		if !strings.Contains(name, ".") && name != "acks" && name != "retries" || strings.HasPrefix(name, "polylog.") {
 			return fmt.Errorf("there is no property %.100q: SHOW PROPERTIES lists them", name)
@@ -124,6 +124,14 @@ func (p *properties) set(name, value string) (err error) {
 		return fmt.Errorf("the property %s cannot be %.40q: %w", name, value, err)
 	}
 	return nil
+}
+
+func parseSemantics(text string) (string, error) {
+	name := strings.ToLower(text)
+	if name != standardSemantics && name != PostgresSemantics && name != LegacySemantics {
+		return "", errors.New("write 'standard', 'postgres' or 'legacy'")
+	}
+	return name, nil
 }
 
 func parseCount(text string) (int, error) {

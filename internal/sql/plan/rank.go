@@ -59,6 +59,7 @@ func (b *builder) rowNumber(call *syntax.Call) (*expr.Node, error) {
 		if err != nil {
 			return nil, err
 		}
+		p.pg.Equates(f.node)
 		r.forms, r.keys = append(r.forms, f), append(r.keys, id)
 	}
 	for _, o := range call.Over.OrderBy {
@@ -66,7 +67,7 @@ func (b *builder) rowNumber(call *syntax.Call) (*expr.Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.order = append(r.order, Order{Column: id, Descending: o.Descending, NullsFirst: o.NullsFirst})
+		r.order = append(r.order, p.sortedBy(id, o))
 	}
 	r.number = p.newColumn("ROW_NUMBER()", types.BigIntType, true)
 	b.rank = r

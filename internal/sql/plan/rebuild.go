@@ -264,7 +264,7 @@ func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
 	create.With = slices.Concat(
 		slices.DeleteFunc(create.With, func(p syntax.Property) bool { return slices.Contains(strings.Fields(rebuildProperties), p.Name) }),
 		s.With, []syntax.Property{{Name: "REBUILD", Value: &syntax.Literal{Kind: types.Boolean, Text: "TRUE"}}})
-	result, err := Statement(create, q.Statement, formerTypes{catalog, q.Types}, q.Properties)
+	result, err := Statement(create, q.Statement, formerTypes{catalog, q.Types}, q.Plan.Pinned(q.Properties, catalog.Relation))
 	if mistake, ok := errors.AsType[*syntax.Error](err); ok { // its position is in another text
 		return nil, syntax.Errorf(s.Name, "the statement of %s cannot be run again: %s", name, mistake.Message)
 	} else if err != nil {

@@ -26,6 +26,10 @@ type Relation struct {
 	Placement *Placement `json:"placement,omitempty"`
 	// Captured is set by CREATE TABLE ... FROM CONNECTOR.
 	Captured *Capture `json:"captured,omitempty"`
+	// Semantics is PostgresSemantics, which a query inherits if all its sources have it, or "".
+	Semantics string `json:"semantics,omitempty"`
+	// Database is set in a captured table, unless an earlier release created it, and by a query with PostgresSemantics.
+	Database *Database `json:"database,omitempty"`
 	// Columns has the key columns first.
 	Columns     []Column    `json:"columns"`
 	KeyFormat   format.Spec `json:"keyFormat"`

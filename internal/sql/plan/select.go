@@ -27,8 +27,8 @@ type builder struct {
 	lastJoin *joinOp
 	// fullJoinKeys are the expressions that full joins were on.
 	fullJoinKeys []*expr.Node
-	// strictKeys is set from the first join that ksqlDB does not have: see isKey. paddedKey means that an outer join can
-	// leave key columns NULL: see replacePaddedKey.
+	// strictKeys is set from the first join that ksqlDB does not have, and with the semantics postgres: see isKey.
+	// paddedKey means that an outer join can leave key columns NULL: see replacePaddedKey.
 	strictKeys, paddedKey bool
 	// partition are the expressions of PARTITION BY.
 	partition []form
@@ -63,13 +63,14 @@ func (p *planner) selectOne(q *syntax.Query, orderBy []syntax.Order) (*selection
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{flow: first.flow, p: p, q: q, scope: &scope{p: p, inputs: []*input{first}, items: q.Items}}
+	b := &builder{flow: first.flow, p: p, q: q, scope: &scope{p: p, inputs: []*input{first}, items: q.Items}, strictKeys: p.pg.On()}
 	for i := range q.Joins {
 		if err := b.join(&q.Joins[i]); err != nil {
 			return nil, err
 		}
 	}
 	b.replacePaddedKey()
+	b.settleBeforeFailure()
 	if q.Where != nil {
 		condition, err := b.scope.in("WHERE").condition(q.Where)
 		if err != nil {
@@ -121,6 +122,7 @@ func (b *builder) keyForms(clause string, list []syntax.Expr) (forms []form, _ e
 		if err := checkKeyType(f); err != nil {
 			return nil, err
 		}
+		b.p.pg.Equates(n)
 		forms = append(forms, f)
 	}
 	return forms, nil
@@ -198,6 +200,7 @@ func (b *builder) tableCall(call *syntax.Call) (*expr.Node, error) {
 	if err != nil {
 		return nil, errorAt(call, err)
 	}
+	b.p.pg.Lacks(call.Name)
 	if b.explode == nil {
 		b.p.settle(&b.flow)
 		b.explode = &explodeOp{input: b.op}
@@ -211,6 +214,7 @@ func (b *builder) tableCall(call *syntax.Call) (*expr.Node, error) {
 // finish plans the SELECT list and the clauses that follow the grouping.
 func (b *builder) finish(orderBy []syntax.Order) (*selection, error) {
 	p, q := b.p, b.q
+	b.settleBeforeFailure()
 	items, err := b.items()
 	if err != nil {
 		return nil, err
@@ -244,8 +248,9 @@ func (b *builder) finish(orderBy []syntax.Order) (*selection, error) {
 		s.setWindow("", 0, nil)
 		for i := range s.outputs {
 			s.outputs[i].key = -1
+			p.pg.Equates(p.ref(s.outputs[i].id))
 		}
-		return s, s.orderOutputs(orderBy)
+		return s, p.orderOutputs(s, orderBy)
 	}
 	if b.aggregate == nil && len(q.Joins) == 0 {
 		s.pseudo = b.scope.inputs[0].pseudo
@@ -306,19 +311,19 @@ func (b *builder) orderBy(s *selection, list []syntax.Order, compute *computeOp)
 			}
 			id = compute.define(b.p, syntax.Format(o.Expr), n, false)
 		}
-		s.order = append(s.order, Order{Column: id, Descending: o.Descending, NullsFirst: o.NullsFirst})
+		s.order = append(s.order, b.p.sortedBy(id, o))
 	}
 	return nil
 }
 
 // orderOutputs resolves an ORDER BY that can use only selected columns.
-func (s *selection) orderOutputs(list []syntax.Order) error {
+func (p *planner) orderOutputs(s *selection, list []syntax.Order) error {
 	for _, o := range list {
 		id, found := s.find(o.Expr)
 		if !found {
 			return syntax.Errorf(o.Expr, "after DISTINCT or UNION ALL, ORDER BY takes the name or the position of a selected column")
 		}
-		s.order = append(s.order, Order{Column: id, Descending: o.Descending, NullsFirst: o.NullsFirst})
+		s.order = append(s.order, p.sortedBy(id, o))
 	}
 	return nil
 }

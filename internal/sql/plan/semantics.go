@@ -15,13 +15,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// A plan's version decides what it computes: ksqlDB's results in version 1, and standard SQL's in later ones.
+// A plan computes ksqlDB's results in version 1, and standard SQL's in later ones, unless Plan.Semantics asks for PostgreSQL's.
 // A query never changes sides while it has state, because it retracts a row by computing it again. See ADR 72.
 
-// SemanticsProperty chooses the semantics of new queries: "standard", or LegacySemantics.
+// SemanticsProperty chooses the semantics of new queries.
 const (
 	SemanticsProperty = "polylog.semantics"
 	LegacySemantics   = "legacy"
+	PostgresSemantics = "postgres"
+	standardSemantics = "standard"
 )
 
 // Legacy reports whether the plan runs with function.Context.Legacy.
@@ -136,7 +138,7 @@ func (p *planner) setSemantics() (err error) {
 		differs = true
 	}
 	if p.usesLatest {
-		plan.Version = Version
+		plan.Version = formsVersion
 	} else if p.props.legacy || !differs {
 		plan.Version = firstVersion
 	}
@@ -167,7 +169,7 @@ func (p *planner) aggregateName(call *syntax.Call, args []*expr.Node) string {
 }
 
 // yieldsTo reports whether a valid plan with wide sums must give way to the one with narrow sums. If only one of
-// them joins an INT with a BIGINT, the other is the plan that the statement has below the highest Version.
+// them joins an INT with a BIGINT, the other is the plan that the statement has below formsVersion.
 func (p *planner) yieldsTo(narrow *planner) bool {
 	if p.mixesIntegers != narrow.mixesIntegers {
 		return p.mixesIntegers

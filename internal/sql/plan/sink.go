@@ -23,6 +23,9 @@ func (p *planner) persistent(q *syntax.Query) (s *selection, keys, values []outp
 	if q.Limit != nil || len(q.OrderBy) > 0 {
 		return nil, nil, nil, syntax.Errorf(q, "a persistent query never ends, so it cannot have ORDER BY or LIMIT: remove them, or use QUALIFY for the top rows")
 	}
+	if err := p.chooseSemantics(q); err != nil {
+		return nil, nil, nil, err
+	}
 	if s, err = p.query(q); err != nil {
 		return nil, nil, nil, err
 	}
@@ -80,6 +83,7 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 			r.Columns[len(r.Columns)-1].Part = PartKey
 		}
 	}
+	p.describeComputed(r, slices.Concat(keys, values))
 	r.Topic = cmp.Or(w.topic, p.props.topicPrefix+r.Name)
 	if old := p.catalog.Relation(r.Name); old != nil && w.topic == "" {
 		r.Topic = old.Topic
@@ -130,6 +134,9 @@ func (p *planner) inheritFormats(r *Relation, s *selection, w *with, partitioned
 	}
 	r.KeyFormat, r.ValueFormat = inherit(w.key, source), inherit(w.value, s.valueFormat)
 	r.KeyFormat.Window, r.KeyFormat.WindowSize = s.keyFormat.Window, s.keyFormat.WindowSize
+	if err := p.keepNullKeys(r, w); err != nil {
+		return err
+	}
 	if err := p.completeFormats(r, w); err != nil {
 		return err
 	}

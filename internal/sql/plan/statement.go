@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -163,8 +164,14 @@ type planner struct {
 	continued *Plan
 	// rebuilds means that the statement asks for a rebuild, even if its table is new.
 	rebuilds bool
-	// usesLatest means that the plan has a form of the highest Version.
+	// usesLatest means that the plan has a form of formsVersion.
 	usesLatest bool
+	// pg is nil unless the statement has the semantics postgres, or reads only what follows a database.
+	pg *expr.Postgres
+	// semanticsInWith means that the statement itself, and not its session, has set props.semantics.
+	semanticsInWith bool
+	// nullKeys means that a key column can be NULL, because it is a group's.
+	nullKeys bool
 }
 
 // Statement plans a *syntax.Query, Create, Refresh, InsertSelect, InsertValues, Alter, Drop, CreateType or
@@ -189,6 +196,9 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	}
 	if err == nil && p.result.Plan != nil {
 		err = p.setSemantics()
+	}
+	if err == nil && p.result.Plan != nil {
+		err = p.finishPostgres(s)
 	}
 	if err != nil {
 		return nil, err

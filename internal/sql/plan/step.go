@@ -129,7 +129,7 @@ type Window struct {
 //
 // It drops deletes. It drops rows whose key is NULL, which with several key columns means that any
 // is, unless NullKeys is set. With no key columns all rows are one group, which a query
-// over history without a Window emits even if it is empty.
+// without a Window emits even if it is empty: over history at its end, and otherwise with Plan.Postgres at its start.
 //
 // Each put is added to its group, in each of its windows from the earliest on, and the group is
 // emitted as a put. That row's timestamp is the highest that the group has seen (for a session, its

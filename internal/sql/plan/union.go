@@ -79,11 +79,25 @@ func (p *planner) unionAll(q *syntax.Query) (*selection, error) {
 	result.setWindow("", 0, nil)
 	for i, o := range result.outputs {
 		id := p.newColumn(o.name, common[i], o.key >= 0)
+		p.columns[id].origin = p.unitedOrigin(parts, i, common[i])
 		u.ids, result.outputs[i].id = append(u.ids, id), id
 		if o.key >= 0 {
 			result.outputs[i].key = len(result.keys)
 			result.keys = append(result.keys, key{id: id})
 		}
 	}
-	return result, result.orderOutputs(q.OrderBy)
+	return result, p.orderOutputs(result, q.OrderBy)
+}
+
+// unitedOrigin returns the origin of a column of UNION ALL, whose type is t.
+func (p *planner) unitedOrigin(parts []*selection, column int, t *types.Type) expr.Origin {
+	var nodes []*expr.Node
+	for _, s := range parts {
+		n := p.ref(s.outputs[column].id)
+		if n.Origin == "" && n.Type.Scale != t.Scale {
+			n.Origin = expr.Unscaled
+		}
+		nodes = append(nodes, n)
+	}
+	return p.pg.Merge(nodes...)
 }

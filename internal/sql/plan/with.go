@@ -17,7 +17,7 @@ const (
 	relationProperties = "KAFKA_TOPIC PARTITIONS REPLICAS RETENTION_MS FORMAT KEY_FORMAT VALUE_FORMAT KEY_DELIMITER " +
 		"VALUE_DELIMITER KEY_SCHEMA_ID VALUE_SCHEMA_ID KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME " +
 		"VALUE_AVRO_SCHEMA_FULL_NAME KEY_PROTOBUF_NULLABLE_REPRESENTATION VALUE_PROTOBUF_NULLABLE_REPRESENTATION " +
-		"WRAP_SINGLE_VALUE TIMESTAMP TIMESTAMP_FORMAT "
+		"WRAP_SINGLE_VALUE TIMESTAMP TIMESTAMP_FORMAT SEMANTICS "
 	windowProperties  = "WINDOW_TYPE WINDOW_SIZE "
 	queryProperties   = "DEAD_LETTER_TOPIC ON_ERROR IDLE_TIMEOUT "
 	rebuildProperties = "REBUILD ACCEPT_LOSS "
@@ -34,6 +34,7 @@ type with struct {
 	retention            int64
 	key, value           format.Spec
 	wrap                 *bool
+	wrapKey              bool
 	timestamp, pattern   string
 	deadLetterTopic      string
 	failOnError          bool
@@ -114,6 +115,10 @@ func (w *with) set(name, text string) (err error) {
 	case "WRAP_SINGLE_VALUE":
 		w.wrap = new(bool)
 		*w.wrap, err = parseBool(text)
+	case "WRAP_SINGLE_KEY":
+		w.wrapKey, err = parseBool(text)
+	case "SEMANTICS":
+		_, err = parseSemantics(text)
 	case "TIMESTAMP":
 		w.timestamp = text
 	case "TIMESTAMP_FORMAT":

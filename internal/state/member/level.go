@@ -32,6 +32,8 @@ const (
 	FitnessReports
 	// CloudBuckets means that the bucket may be one of Azure or Google, which the previous release cannot open.
 	CloudBuckets
+	// PostgresSemantics means that SQL relations and plans may have the semantics postgres.
+	PostgresSemantics
 	capabilities
 )
 
@@ -43,6 +45,7 @@ var levels = [capabilities]uint32{
 	LastingSubscriptions: 3,
 	FitnessReports:       5,
 	CloudBuckets:         5,
+	PostgresSemantics:    5,
 }
 
 // Level returns the feature level that brings the capability.

@@ -23,7 +23,7 @@ func sourceOf(r *sql.Relation) ksqltypes.Source {
 func describeSource(r *sql.Relation) ksqltypes.SourceDescription {
 	d := ksqltypes.SourceDescription{
 		Source: sourceOf(r), WindowType: orNull(string(r.KeyFormat.Window)), Partitions: r.Log.Partitions, Replication: r.Log.Replicas,
-		Statement: r.Statement, Fields: each(r.Columns, fieldOf), Extended: r.Extended, Owner: r.Owner,
+		Statement: r.Statement, Fields: each(r.Columns, fieldOf), Extended: r.Extended, Owner: r.Owner, Semantics: r.Semantics,
 		ReadQueries: each(r.Readers, queryOf), WriteQueries: each(r.Writers, queryOf),
 		SourceConstraints: []string{}, QueryOffsetSummaries: []ksqltypes.OffsetSummary{},
 	}

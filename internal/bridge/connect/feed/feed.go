@@ -42,6 +42,9 @@ type Table struct {
 	Columns []Column `json:"columns"`
 	// Key has the positions of the key's columns, in the order of the key.
 	Key []int `json:"key"`
+	// Collations names the C library's locales of the database and of the columns, and has "" for any other collation.
+	// It is only for the statement that declares the table, and not in the feed.
+	Collations []string `json:"-"`
 }
 
 // Column is a column of a Table.
@@ -56,6 +59,10 @@ type Column struct {
 	// point, and of those of the seconds of a Time or a Timestamp.
 	Precision int `json:"precision,omitempty"`
 	Scale     int `json:"scale,omitempty"`
+	// Length is that of a char(n). Nondeterministic means that the collation can find different texts equal. Like
+	// Table.Collations, these fields are not in the feed.
+	Length                 int  `json:"-"`
+	Enum, Nondeterministic bool `json:"-"`
 }
 
 // Class says how the text of a value can be read.

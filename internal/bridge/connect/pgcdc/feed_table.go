@@ -50,7 +50,11 @@ func (c *connector) DescribeTable(ctx context.Context, name string) (*feed.Table
 	if err != nil {
 		return nil, err
 	}
-	return t.describe(ctx, db)
+	described, err := t.describe(ctx, db)
+	if source, ok := db.(collator); ok && err == nil {
+		err = source.addCollations(ctx, t.OID, described)
+	}
+	return described, err
 }
 
 // findFedTable returns the table with a name. The error may be an unfeedable.
@@ -176,10 +180,13 @@ func feedColumn(name string, t *pgvalue.Type) feed.Column {
 		c.Type, c.Array = c.Type+"[]", true
 		return c
 	}
-	c := feed.Column{Name: name, Type: cmp.Or(t.Name, "a user's type"), Class: cmp.Or(feedClasses[t.Name], feed.Text)}
+	c := feed.Column{Name: name, Type: cmp.Or(t.Name, "a user's type"), Class: cmp.Or(feedClasses[t.Name], feed.Text), Enum: t.IsEnum}
 	switch precision, scale, isFixed := pgvalue.NumericLimits(t.Modifier); {
 	case c.Class == feed.Numeric && isFixed: // the scale may be negative, or above the precision
 		c.Precision, c.Scale = max(precision-min(scale, 0), scale), max(scale, 0)
+	case t.Name == "bpchar":
+		const header = 4 // the modifier counts the bytes before the text
+		c.Length = max(int(t.Modifier)-header, 0)
 	case c.Class == feed.Time || c.Class == feed.Timestamp:
 		const microseconds = 6
 		c.Scale = int(t.Modifier)

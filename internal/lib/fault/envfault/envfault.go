@@ -24,4 +24,8 @@ const (
 	LoseLargeValue Bug = "lose-large-value"
 	// FlushSkipsCatalog completes a source's flush without comparing the catalog (bridge/connect/pgcdc).
 	FlushSkipsCatalog Bug = "flush-skips-catalog"
+	// EmptiedSumIsZero gives 0 for a sum whose values were all retracted, with the semantics postgres (sql/function).
+	EmptiedSumIsZero Bug = "emptied-sum-is-zero"
+	// NotInFindsNull makes IN false instead of NULL, with the semantics postgres (sql/expr).
+	NotInFindsNull Bug = "not-in-finds-null"
 )
