@@ -143,7 +143,18 @@ func (c *checker) checkNode(e syntax.Expr) *Node {
 		all := syntax.Operands(e)
 		nodes, _ := c.unifyAll(all, c.checkEach(all), "the list of IN")
 		return c.negateIf(e.Not, c.node(OpIn, types.BooleanType, nodes...))
+	case *syntax.IsBoolean:
+		return c.isBoolean(e)
+	case *syntax.JSONText:
+		return c.jsonText(e)
+	case *syntax.Filtered:
+		return c.filtered(e)
+	case *syntax.Interval:
+		fail(e, intervalAdvice)
 	case *syntax.Like:
+		if e.IgnoreCase {
+			return c.negateIf(e.Not, c.likeIgnoringCase(e))
+		}
 		args := c.checkEach(syntax.Operands(e))
 		if e.Escape != "" {
 			args = append(args, Constant(types.Value{Bytes: []byte(e.Escape)}, types.StringType))
@@ -310,6 +321,9 @@ func (c *checker) function(e *syntax.Call) *Node {
 		} else {
 			args[i] = c.check(arg)
 		}
+	}
+	if f.Rewritten {
+		return c.rewrittenCall(e, args)
 	}
 	return c.call(e, e.Name, args...)
 }

@@ -12,6 +12,9 @@ type side struct {
 }
 
 func (c *checker) binary(e *syntax.Binary) *Node {
+	if n := c.intervalSum(e); n != nil {
+		return n
+	}
 	left, right := side{e.Left, c.check(e.Left)}, side{e.Right, c.check(e.Right)}
 	switch e.Op {
 	case "+", "-", "*", "/", "%", "||":

@@ -171,7 +171,7 @@ func TestCalls(t *testing.T) {
 		}
 	}
 	for name, f := range table() {
-		if !called[WrittenName(name)] && !f.Lambda {
+		if !called[WrittenName(name)] && !f.Lambda && !f.Rewritten {
 			t.Errorf("%s has no case in testdata/calls.txt", name)
 		}
 	}

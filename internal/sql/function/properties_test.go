@@ -113,7 +113,7 @@ func checkScalar(t *testing.T, r *rand.Rand, s *Scalar, args []Arg) {
 
 func TestEverySignatureSurvivesRandomValues(t *testing.T) {
 	for name, f := range table() {
-		if f.Lambda {
+		if f.Lambda || f.Rewritten {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

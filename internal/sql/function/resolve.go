@@ -35,7 +35,7 @@ func bind(name string, kind Kind, args []Arg) (best *binding, chosen *Signature,
 		return nil, nil, unknownFunction(name)
 	case f.Kind != kind:
 		return nil, nil, fmt.Errorf("%s is a function of the kind %s, which cannot be used here", name, f.Kind)
-	case f.Lambda:
+	case f.Lambda || f.Rewritten:
 		return nil, nil, mismatch(f, args)
 	}
 	for i := range f.Signatures {
@@ -180,9 +180,9 @@ func mismatch(f *Function, args []Arg) error {
 // equivalent returns what to write in place of one of PostgreSQL's functions, or "".
 func equivalent(name string) string {
 	return map[string]string{
-		"LOWER":      "LCASE(text)",
-		"UPPER":      "UCASE(text)",
-		"DATE_TRUNC": "CAST(time AS DATE) for the day, or FORMAT_TIMESTAMP(time, 'yyyy-MM') with the fields to keep; to group a stream by time, use WINDOW TUMBLING",
+		"NOW":       "FROM_UNIXTIME(UNIX_TIMESTAMP())",
+		"TO_CHAR":   "FORMAT_TIMESTAMP(time, 'yyyy-MM-dd HH:mm:ss'), which has Java's patterns",
+		"ARRAY_AGG": "COLLECT_LIST(value), which keeps up to 1000 values",
 	}[name]
 }
 

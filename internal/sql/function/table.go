@@ -26,6 +26,8 @@ type Function struct {
 	Signatures  []Signature
 	// Lambda is set for the functions that take a lambda, which package expr checks and evaluates.
 	Lambda bool
+	// Rewritten is set for the functions that package expr replaces with calls of others.
+	Rewritten bool
 }
 
 // Signature is one way to call a function. In its types, T, K and V stand for any one type, ANY
@@ -85,6 +87,7 @@ var table = sync.OnceValue(func() map[string]*Function {
 		defineArithmetic, defineComparisons, defineNumbers, defineRounding, defineText, defineMasks, defineSplits, defineEncodings,
 		defineRegexps, defineArrays, defineArraySets, defineMaps, defineJSON, defineTimes, defineTimeFormats, defineURLs,
 		defineNulls, defineTableFunctions, defineSums, defineWideSums, defineCollectors, defineSelectors, defineTableExtremes,
+		defineRewritten,
 	} {
 		define(r)
 	}

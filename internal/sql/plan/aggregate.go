@@ -99,8 +99,11 @@ func (b *builder) groupBy() error {
 	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History
 	a.OfTable, a.rowKey = b.table && q.Window == nil, b.wholeKey()
 	a.dropsEmpty = a.Retract && a.Keys > 0 && !keepsEmpty
-	var err error
-	if a.groups, err = b.keyForms("GROUP BY", q.GroupBy); err != nil {
+	keys, err := b.groupKeys()
+	if err != nil {
+		return err
+	}
+	if a.groups, err = b.keyForms("GROUP BY", keys); err != nil {
 		return err
 	}
 	b.keys = nil
@@ -226,16 +229,16 @@ func (b *builder) grouped(at syntax.Node, n *expr.Node) (*expr.Node, error) {
 	}
 	if rest := without(expr.Columns(n), available); len(rest) > 0 {
 		return nil, syntax.Errorf(at, "the column %s has no single value in a group: add it to GROUP BY, or pass it to an aggregate function%s",
-			syntax.FormatName(b.p.columns[rest[0]].Name), positionHint(b.q.GroupBy))
+			syntax.FormatName(b.p.columns[rest[0]].Name), positionHint(a.groups))
 	}
 	return n, nil
 }
 
-// positionHint explains a number in GROUP BY, which other databases take as the position of a selected column.
-func positionHint(groups []syntax.Expr) string {
-	for _, e := range groups {
-		if l, _ := e.(*syntax.Literal); l != nil && l.Kind == types.Int {
-			return "; GROUP BY " + l.Text + " groups by that constant, so write the selected expression in its place"
+// positionHint explains a number in GROUP BY that groupKeys has left a constant.
+func positionHint(groups []form) string {
+	for _, g := range groups {
+		if l, _ := g.written.(*syntax.Literal); l != nil && l.Kind == types.Int {
+			return "; GROUP BY " + l.Text + " groups by that constant here, so write the selected expression in its place"
 		}
 	}
 	return ""

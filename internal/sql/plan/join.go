@@ -36,6 +36,8 @@ type joinOp struct {
 	earlier *joinOp
 	// leftWhere and rightWhere are the conditions that have been pushed down to the sides.
 	leftWhere, rightWhere []*expr.Node
+	// filters are the conditions of an inner join's ON that are no equalities.
+	filters []*expr.Node
 }
 
 func (j *joinOp) isRight(id int) bool { return j.rightFirst <= id && id < j.rightEnd }
@@ -114,6 +116,9 @@ func (b *builder) join(j *syntax.Join) error {
 	}
 	op.rightEnd = len(p.columns)
 	if err := b.addInput(j, right); err != nil {
+		return err
+	}
+	if j, err = b.onEqualities(j, op, right); err != nil {
 		return err
 	}
 	on, err := b.joinCondition(j, op)

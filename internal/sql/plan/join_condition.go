@@ -36,7 +36,7 @@ func conjuncts(e syntax.Expr) (all []syntax.Expr) {
 	return all
 }
 
-// joinCondition checks ON. An INT needs no cast to be compared with a BIGINT, since both have the same encoding.
+// joinCondition checks the result of onEqualities. An INT needs no cast to be compared with a BIGINT, since both have the same encoding.
 func (b *builder) joinCondition(j *syntax.Join, op *joinOp) (on equalities, err error) {
 	list := conjuncts(j.On)
 	if len(list) > maxKeys {
@@ -58,33 +58,18 @@ func (b *builder) joinCondition(j *syntax.Join, op *joinOp) (on equalities, err 
 	return on, err
 }
 
-// equality returns the two sides of one condition of ON: that of the earlier inputs, and that of the new one.
+// equality returns the two sides of one equality of ON: that of the earlier inputs, and that of the new one.
 func (b *builder) equality(e syntax.Expr, op *joinOp) (l, r form, err error) {
-	const elsewhere = "move other conditions to WHERE, or into a subquery"
-	equal, _ := e.(*syntax.Binary)
-	if equal == nil || equal.Op != "=" {
-		return l, r, syntax.Errorf(e, "ON takes equalities with AND between them, such as a.id = b.id: "+elsewhere)
+	equal, err := b.orientedEquality(e, op)
+	if err != nil {
+		return l, r, err
 	}
-	sides, isRight := [2]form{{written: equal.Left}, {written: equal.Right}}, [2]bool{}
-	for i := range sides {
-		if sides[i].node, err = b.scope.in("ON").check(sides[i].written); err != nil {
-			return l, r, err
-		}
-		ids := expr.Columns(sides[i].node)
-		others := slices.DeleteFunc(slices.Clone(ids), op.isRight)
-		isRight[i] = len(others) == 0
-		if len(ids) == 0 || !isRight[i] && len(others) != len(ids) {
-			return l, r, syntax.Errorf(sides[i].written, "each side of ON must use the columns of one side of the join: "+elsewhere)
-		}
+	nodes, err := b.scope.in("ON").checkAll(syntax.Operands(equal))
+	if err != nil {
+		return l, r, err
 	}
-	l, r = sides[0], sides[1]
-	if isRight[0] {
-		l, r = r, l
-	}
-	switch alias := b.scope.inputs[len(b.scope.inputs)-1].alias; {
-	case isRight[0] == isRight[1]:
-		return l, r, syntax.Errorf(equal, "ON must compare a column of %s with one of an earlier source", syntax.FormatName(alias))
-	case !l.node.Type.Equal(r.node.Type) && (!isInteger(l.node.Type) || !isInteger(r.node.Type)):
+	l, r = form{node: nodes[0], written: equal.Left}, form{node: nodes[1], written: equal.Right}
+	if !l.node.Type.Equal(r.node.Type) && (!isInteger(l.node.Type) || !isInteger(r.node.Type)) {
 		return l, r, syntax.Errorf(equal, "the sides of ON must have the same type, but %s is %s and %s is %s: CAST one of them",
 			syntax.Format(l.written), l.node.Type, syntax.Format(r.written), r.node.Type)
 	}

@@ -123,6 +123,7 @@ func (b *builder) star(items []item, star syntax.Item, names *namer) ([]item, er
 			}
 		}
 	}
+	afterOwn := len(items)
 	for _, in := range inputs {
 		if u := in.undeclared(); u != nil {
 			u.AllFields = true
@@ -133,6 +134,9 @@ func (b *builder) star(items []item, star syntax.Item, names *namer) ([]item, er
 			} else {
 				add(c.name, b.p.columnForm(in.alias, c))
 			}
+		}
+		if star.Source == "" {
+			items = append(items[:afterOwn], in.mergeStarred(star.Pos, items[afterOwn:])...)
 		}
 	}
 	if star.Source != "" && joined {

@@ -25,6 +25,8 @@ type input struct {
 	// columns are those that * selects.
 	columns, pseudo []named
 	source          *sourceOp // nil for a subquery
+	// using are the columns of USING, if the input is joined so.
+	using []mergedColumn
 }
 
 func findNamed(name string, lists ...[]named) (id int, found bool) {
@@ -97,7 +99,7 @@ func (s *scope) Replace(e syntax.Expr) (*expr.Node, error) {
 	}
 	kind := kindOf(call)
 	if kind == function.ScalarKind && call.Over == nil {
-		return nil, nil
+		return nil, s.checkRandomOnce(call)
 	}
 	if s.special != nil {
 		if n, err := s.special(call, kind); n != nil || err != nil {
@@ -106,7 +108,8 @@ func (s *scope) Replace(e syntax.Expr) (*expr.Node, error) {
 	}
 	switch {
 	case call.Over != nil:
-		return nil, syntax.Errorf(call, "OVER is only for ROW_NUMBER(), in SELECT and QUALIFY: write QUALIFY ROW_NUMBER() OVER (...) <= n")
+		return nil, syntax.Errorf(call, "OVER is only for ROW_NUMBER(), in SELECT and QUALIFY: write QUALIFY ROW_NUMBER() OVER (...) <= n; "+
+			"for an aggregate of each partition, GROUP BY in a subquery, and JOIN that")
 	case kind == function.TableKind:
 		return nil, syntax.Errorf(call, "the table function %s cannot be used in %s: select it in a subquery", call.Name, s.clause)
 	}
@@ -132,6 +135,8 @@ func (s *scope) Column(ref *syntax.Column) (*expr.Node, error) {
 		inputs = []*input{in}
 	} else if n := s.aliases[ref.Name]; n != nil {
 		return n, nil
+	} else if m := merged(inputs, ref.Name); m != nil {
+		return m.node, nil
 	}
 	if id, found := findNamed(ref.Name, s.own); found && (ref.Source == "" || len(s.inputs) == 1) {
 		return s.p.ref(id), nil

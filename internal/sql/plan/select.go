@@ -68,6 +68,7 @@ func (p *planner) selectOne(q *syntax.Query, orderBy []syntax.Order) (*selection
 		if err := b.join(&q.Joins[i]); err != nil {
 			return nil, err
 		}
+		b.filterJoined(b.lastJoin.filters)
 	}
 	b.replacePaddedKey()
 	if q.Where != nil {
@@ -75,9 +76,7 @@ func (p *planner) selectOne(q *syntax.Query, orderBy []syntax.Order) (*selection
 		if err != nil {
 			return nil, err
 		}
-		if rest := slices.DeleteFunc(condition.Conjuncts(), b.lastJoin.pushDown); len(rest) > 0 {
-			b.filter(expr.And(rest...))
-		}
+		b.filterJoined(condition.Conjuncts())
 		if first.source != nil && len(q.Joins) == 0 {
 			first.source.condition = condition
 		}

@@ -150,6 +150,8 @@ type planner struct {
 	needsPast bool
 	// needsCurrent is set while planning the table of a join with Join.Current.
 	needsCurrent bool
+	// randomCalls has the first input of the SELECT in which each call of RANDOM() or UUID() was planned.
+	randomCalls map[*syntax.Call]*input
 	// checksPadding is Plan.ChecksPadding.
 	checksPadding bool
 	// retracts means that a query over history groups a table's changes, as the other kinds of queries do, so

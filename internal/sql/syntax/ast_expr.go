@@ -85,12 +85,12 @@ type In struct {
 	Not  bool
 }
 
-// Like is `x [NOT] LIKE pattern [ESCAPE 'c']`. Escape is empty or one character.
+// Like is `x [NOT] LIKE pattern [ESCAPE 'c']`, or with IgnoreCase the same with ILIKE. Escape is empty or one character.
 type Like struct {
 	Pos
-	X, Pattern Expr
-	Escape     string
-	Not        bool
+	X, Pattern      Expr
+	Escape          string
+	Not, IgnoreCase bool
 }
 
 // Case is `CASE [operand] WHEN ... THEN ... [ELSE ...] END`. Operand and Else may be nil.
@@ -106,7 +106,7 @@ type When struct {
 	If, Then Expr
 }
 
-// Cast is `CAST(x AS type)`.
+// Cast is `CAST(x AS type)` or `x::type`.
 type Cast struct {
 	Pos
 	X    Expr

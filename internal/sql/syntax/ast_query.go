@@ -46,7 +46,7 @@ type Item struct {
 	Source string
 }
 
-// Source is what FROM or JOIN reads: a name, or a subquery in parentheses.
+// Source is what FROM or JOIN reads: a name, or a subquery, which is in parentheses or was named by WITH.
 type Source struct {
 	Pos
 	// Name is that of a stream or table or, failing that, of a topic. Topic is set if the name
@@ -68,13 +68,14 @@ const (
 	FullJoin
 )
 
-// Join is `[kind] JOIN source [WITHIN ...] ON condition`.
+// Join is `[kind] JOIN source [WITHIN ...] ON condition`, or the same with `USING (columns)` and a nil On.
 type Join struct {
 	Pos
 	Kind   JoinKind
 	Source Source
 	Within *Within
 	On     Expr
+	Using  []Name
 }
 
 // Within is `WITHIN size` or `WITHIN (before, after)`, with an optional GRACE PERIOD.

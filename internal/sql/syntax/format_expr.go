@@ -62,7 +62,7 @@ func levelOf(e Expr) precedence {
 		return operatorLevel(e.Op)
 	case *Binary:
 		return operatorLevel(e.Op)
-	case *IsNull, *Between, *In, *Like:
+	case *IsNull, *IsBoolean, *Between, *In, *Like:
 		return compareLevel
 	case *Unary:
 		if e.Op == "NOT" {
@@ -109,6 +109,9 @@ func (w *printer) operation(e Expr, level precedence) {
 	case *IsNull:
 		w.expr(e.X, level)
 		w.write(" IS ", when(e.Not, "NOT "), "NULL")
+	case *IsBoolean:
+		w.expr(e.X, level)
+		w.write(" IS ", when(e.Not, "NOT "), when(e.Value, "TRUE"), when(!e.Value, "FALSE"))
 	case *Between:
 		w.expr(e.X, level)
 		w.write(when(e.Not, " NOT"), " BETWEEN ")
@@ -120,7 +123,7 @@ func (w *printer) operation(e Expr, level precedence) {
 		w.exprs(when(e.Not, " NOT")+" IN (", e.List, ")", orLevel)
 	case *Like:
 		w.expr(e.X, level)
-		w.write(when(e.Not, " NOT"), " LIKE ")
+		w.write(when(e.Not, " NOT"), " ", when(e.IgnoreCase, "I"), "LIKE ")
 		w.expr(e.Pattern, concatLevel)
 		w.write(when(e.Escape != "", " ESCAPE "+QuoteString(e.Escape)))
 	}
@@ -154,6 +157,17 @@ func (w *printer) operand(e Expr) {
 		w.write(" AS ", Format(e.Type), ")")
 	case *Call:
 		w.call(e)
+	case *Filtered:
+		w.call(e.Call)
+		w.clause(" FILTER (WHERE ", e.Where)
+		w.write(")")
+	case *Interval:
+		w.write("INTERVAL ", QuoteString(e.Text))
+	case *JSONText:
+		w.expr(e.X, postfixLevel)
+		for i, step := range e.Path {
+			w.clause("->"+when(i == len(e.Path)-1, ">"), step)
+		}
 	case *Lambda:
 		writeList(w, "(", e.Params, ")", func(_ int, name string) { w.write(FormatName(name)) })
 		w.clause(" => ", e.Body)

@@ -255,4 +255,7 @@ func (w *printer) join(j Join) {
 		w.duration(" GRACE PERIOD ", j.Within.Grace)
 	}
 	w.clause(" ON ", j.On)
+	if j.Using != nil {
+		writeList(w, " USING (", j.Using, ")", func(_ int, n Name) { w.write(FormatName(n.Text)) })
+	}
 }

@@ -213,8 +213,11 @@ func (l *lexer) quoted(t *token, rest string) {
 }
 
 func symbolLength(at Pos, s string) int {
+	if strings.HasPrefix(s, "->>") {
+		return 3
+	}
 	switch two := s[:min(2, len(s))]; two {
-	case "<>", "!=", "<=", ">=", "||", "->", "=>", ":=":
+	case "<>", "!=", "<=", ">=", "||", "->", "=>", ":=", "::":
 		return 2
 	case "/*":
 		failAt(at, "the comment is never closed; end it with */")
@@ -222,8 +225,6 @@ func symbolLength(at Pos, s string) int {
 		failAt(at, "there is no operator ==; write =")
 	case "&&":
 		failAt(at, "there is no operator &&; write AND")
-	case "::":
-		failAt(at, "there is no operator ::; write CAST(value AS type)")
 	case "${":
 		name, _, _ := strings.Cut(s[2:], "}")
 		failAt(at, "the variable %.40s is not defined; set it with DEFINE %.40[1]s = 'value'", name)

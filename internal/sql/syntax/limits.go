@@ -9,6 +9,8 @@ const (
 	MaxDepth = 500
 	// maxSources bounds the streams, tables and subqueries that one statement reads.
 	maxSources = 100
+	// maxIntervalYears bounds an INTERVAL.
+	maxIntervalYears = 10_000
 	// maxNameBytes bounds an identifier.
 	maxNameBytes = 1024
 	// maxTypeDepth bounds the levels of a type, and maxTypeParts the types that it consists of.

@@ -30,7 +30,7 @@ func operatorLevel(op string) precedence {
 		return orLevel
 	case "AND":
 		return andLevel
-	case "=", "<>", "!=", "<", "<=", ">", ">=", "IS", "NOT", "IN", "BETWEEN", "LIKE", "IS DISTINCT FROM", "IS NOT DISTINCT FROM":
+	case "=", "<>", "!=", "<", "<=", ">", ">=", "IS", "NOT", "IN", "BETWEEN", "LIKE", "ILIKE", "IS DISTINCT FROM", "IS NOT DISTINCT FROM":
 		return compareLevel
 	case "||":
 		return concatLevel
@@ -38,7 +38,7 @@ func operatorLevel(op string) precedence {
 		return addLevel
 	case "*", "/", "%":
 		return multiplyLevel
-	case "[", "->":
+	case "[", "->", "->>", "::":
 		return postfixLevel
 	}
 	return 0
@@ -54,7 +54,7 @@ func (p *parser) exprFrom(level precedence) Expr {
 		failTooDeep(p.token)
 	}
 	e := p.prefix()
-	for p.token.is(p.token.text) && operatorLevel(p.token.text) >= level && (!p.is("->") || !p.peek().is("*")) {
+	for p.atOperator(level) {
 		e = p.operator(e)
 	}
 	p.depth--
@@ -91,21 +91,26 @@ func (p *parser) operator(left Expr) Expr {
 		e := &Subscript{Pos: t.Pos, X: left, Index: p.expr()}
 		p.expect("]")
 		return e
-	case "->":
-		if p.is(">") {
-			failAt(t, "there is no operator ->>; write value->field for a STRUCT, map['key'] for a MAP, or EXTRACTJSONFIELD(text, '$.field') for JSON text")
+	case "::":
+		return p.postfixCast(t.Pos, left)
+	case "->", "->>":
+		if t.is("->>") || p.token.kind == stringToken || p.token.kind == numberToken {
+			return p.jsonText(left)
 		}
 		return &Field{Pos: t.Pos, X: left, Name: p.memberName("the name of a field")}
 	case "IS":
 		not := p.accept("NOT")
-		if p.oneOf("NULL", "DISTINCT") == "NULL" {
+		switch word := p.oneOf("NULL", "TRUE", "FALSE", "DISTINCT"); word {
+		case "NULL":
 			return &IsNull{Pos: t.Pos, X: left, Not: not}
+		case "TRUE", "FALSE":
+			return &IsBoolean{Pos: t.Pos, X: left, Value: word == "TRUE", Not: not}
 		}
 		p.expect("FROM")
 		t.text = "IS " + when(not, "NOT ") + "DISTINCT FROM"
 	case "NOT":
-		return p.predicate(t.Pos, left, p.oneOf("IN", "BETWEEN", "LIKE"), true)
-	case "IN", "BETWEEN", "LIKE":
+		return p.predicate(t.Pos, left, p.oneOf("IN", "BETWEEN", "LIKE", "ILIKE"), true)
+	case "IN", "BETWEEN", "LIKE", "ILIKE":
 		return p.predicate(t.Pos, left, t.text, false)
 	case "!=":
 		t.text = "<>"
@@ -122,7 +127,7 @@ func (p *parser) predicate(at Pos, x Expr, word string, not bool) Expr {
 		p.expect("AND")
 		return &Between{Pos: at, X: x, Not: not, Low: low, High: p.exprFrom(concatLevel)}
 	}
-	e := &Like{Pos: at, X: x, Not: not, Pattern: p.exprFrom(concatLevel)}
+	e := &Like{Pos: at, X: x, Not: not, IgnoreCase: word == "ILIKE", Pattern: p.exprFrom(concatLevel)}
 	if p.accept("ESCAPE") {
 		e.Escape = p.stringValue("the escape character")
 		if utf8.RuneCountInString(e.Escape) != 1 {
@@ -154,8 +159,8 @@ func (p *parser) prefix() Expr {
 		e.Type = p.dataType()
 		p.expect(")")
 		return e
-	case t.is("SELECT"):
-		failAt(t, "a subquery is allowed only in FROM; use a JOIN")
+	case t.is("SELECT"), t.is("EXISTS") && p.peek().is("("):
+		failAt(t, subqueryAdvice)
 	case t.is("FROM") && p.previous.is(","), !t.isName() && t.kind != wordToken:
 		p.unexpected("an expression")
 	}
@@ -266,8 +271,10 @@ func (p *parser) named() Expr {
 		return &Column{Pos: t.Pos, Source: name.Text, Name: p.memberName("the name of a column")}
 	case isType && t.kind == wordToken && p.token.kind == stringToken:
 		return &Cast{Pos: t.Pos, X: p.literal(), Type: &Type{Pos: t.Pos, Kind: kind}}
-	case t.is("INTERVAL") && (p.token.kind == stringToken || p.token.kind == numberToken):
-		failAt(t, "there are no INTERVAL values; write TIMESTAMPADD(HOURS, 1, time) or TIMESTAMPSUB")
+	case t.is("INTERVAL") && p.token.kind == stringToken:
+		return p.interval(p.literal())
+	case t.is("INTERVAL") && p.token.kind == numberToken:
+		failAt(p.token, "the length of an INTERVAL is in single quotes; write it like INTERVAL '1 hour'")
 	}
 	return &Column{Pos: t.Pos, Name: name.Text, DoubleQuoted: t.raw[0] == '"'}
 }
@@ -275,7 +282,8 @@ func (p *parser) named() Expr {
 func (p *parser) call(name Name) Expr {
 	e := &Call{Pos: name.Pos, Name: strings.ToUpper(name.Text)}
 	if e.Name == "EXTRACT" && p.peek().is("FROM") {
-		failAt(name, "there is no EXTRACT; write CAST(FORMAT_TIMESTAMP(time, 'yyyy') AS INT) with the field's pattern, or UNIX_TIMESTAMP(time) for milliseconds since 1970")
+		e.Args = p.extractArguments()
+		return e
 	}
 	e.Star = p.acceptPhrase("*", ")")
 	if !e.Star {
@@ -294,8 +302,9 @@ func (p *parser) call(name Name) Expr {
 			e.Over.OrderBy = list(p, p.order)
 		}
 		p.expect(")")
+		return e
 	}
-	return e
+	return p.filtered(e)
 }
 
 func (p *parser) argument() Expr {

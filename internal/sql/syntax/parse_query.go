@@ -7,8 +7,15 @@ import (
 )
 
 func (p *parser) query() *Query {
+	outer := len(p.namedInScope)
+	if p.accept("WITH") {
+		p.namedQueries()
+	}
 	q := p.selectClauses()
-	for p.acceptPhrase("UNION", "ALL") {
+	for p.accept("UNION") {
+		if !p.accept("ALL") {
+			failAt(p.previous, unionAdvice)
+		}
 		q.Union = append(q.Union, p.selectClauses())
 	}
 	if p.acceptPhrase("ORDER", "BY") {
@@ -21,6 +28,7 @@ func (p *parser) query() *Query {
 		}
 	}
 	q.Limit = p.limit()
+	p.namedInScope = p.namedInScope[:outer]
 	return q
 }
 
@@ -36,6 +44,9 @@ func (p *parser) selectClauses() *Query {
 	q := &Query{Pos: p.token.Pos}
 	p.expect("SELECT")
 	q.Distinct = p.accept("DISTINCT")
+	if q.Distinct && p.token.is("ON") {
+		failAt(p.token, distinctOnAdvice)
+	}
 	q.Items = list(p, p.item)
 	p.expect("FROM")
 	q.From = p.source()
@@ -95,13 +106,15 @@ func (p *parser) alias() Name {
 
 // atClause reports whether a word that is not reserved starts a clause here, or is an alias.
 func (p *parser) atClause() bool {
-	if p.token.kind != wordToken || !listed("EMIT PARTITION ORDER UNION QUALIFY", p.token.text) {
+	if p.token.kind != wordToken || !listed("EMIT PARTITION ORDER UNION QUALIFY USING", p.token.text) {
 		return false
 	}
 	next := p.peek()
 	switch p.token.text {
 	case "EMIT":
 		return !next.is(",") && !next.is("FROM")
+	case "USING":
+		return next.is("(")
 	case "UNION":
 		return next.is("ALL") || next.is("SELECT") || next.is("DISTINCT")
 	case "QUALIFY":
@@ -112,10 +125,7 @@ func (p *parser) atClause() bool {
 
 func (p *parser) source() Source {
 	s := Source{Pos: p.token.Pos}
-	p.sources++
-	if p.sources > maxSources {
-		failAt(s, "the statement reads more than %d sources; split it into several queries", maxSources)
-	}
+	p.countSources(s, 1)
 	switch {
 	case p.accept("("):
 		s.Query = p.query()
@@ -126,11 +136,13 @@ func (p *parser) source() Source {
 		s.Name = p.name("a stream, a table or a quoted topic").Text
 	}
 	s.Alias = p.alias()
+	p.expandNamed(&s)
 	return s
 }
 
 func (p *parser) join() (j Join, ok bool) {
 	j.Pos = p.token.Pos
+	before := p.previous
 	switch {
 	case p.accept("LEFT"):
 		j.Kind = LeftJoin
@@ -151,8 +163,16 @@ func (p *parser) join() (j Join, ok bool) {
 	if p.is("WITHIN") {
 		j.Within = p.within()
 	}
-	p.expect("ON")
-	j.On = p.expr()
+	switch {
+	case p.accept("USING"):
+		j.Using = parenthesized(p, func() Name { return p.name("the name of a column") })
+	case p.accept("ON"):
+		j.On = p.expr()
+	case before.is("CROSS") || before.is("NATURAL"): // the word was read as an alias
+		failAt(before, "expected ON or USING after the joined source"+joinAdvice)
+	default:
+		p.unexpected("ON or USING")
+	}
 	return j, true
 }
 

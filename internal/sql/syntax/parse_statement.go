@@ -18,12 +18,10 @@ func (p *parser) terminatedStatement() Statement {
 func (p *parser) statement() Statement {
 	t := p.token
 	switch {
-	case t.is("SELECT"):
+	case t.is("SELECT") || t.is("WITH"):
 		return p.query()
 	case t.is("UPDATE") || t.is("DELETE"):
 		failAt(t, "there is no %s, because records never change; INSERT a new row with the same key", t.text)
-	case t.is("WITH"):
-		failAt(t, "a statement cannot start with WITH; write the subquery in FROM")
 	case t.kind != wordToken || !listed(statementWords, t.text):
 		p.expected = strings.Fields(statementWords)
 		p.unexpected("a statement such as SELECT, CREATE, INSERT or SHOW")
@@ -237,7 +235,12 @@ func (p *parser) insert(at Pos) Statement {
 	p.expect("INTO")
 	target := p.name("a stream or table")
 	if p.is("WITH") || p.is("SELECT") {
-		return &InsertSelect{Pos: at, Target: target, With: p.with(false), Query: p.query()}
+		s := &InsertSelect{Pos: at, Target: target}
+		if !p.peek().isName() { // WITH and a name start the query
+			s.With = p.with(false)
+		}
+		s.Query = p.query()
+		return s
 	}
 	s := &InsertValues{Pos: at, Target: target, Columns: p.columnNames()}
 	if p.token.is("SELECT") {
@@ -310,7 +313,7 @@ func (p *parser) describe(at Pos) Statement {
 }
 
 func (p *parser) explain(at Pos) Statement {
-	if p.is("SELECT") || p.is("CREATE") || p.is("INSERT") {
+	if p.is("SELECT") || p.is("WITH") || p.is("CREATE") || p.is("INSERT") {
 		return &Explain{Pos: at, Statement: p.statement()}
 	}
 	return &Explain{Pos: at, ID: p.name("a query or its id")}

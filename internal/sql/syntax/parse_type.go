@@ -31,13 +31,15 @@ func (p *parser) nestedType(depth int) *Type {
 	case simple && p.token.kind == wordToken:
 		p.advance()
 		t.Kind = kind
+		p.typeSuffix(kind)
 		if kind == types.String && p.accept("(") {
 			if !p.accept("STRING") { // neither VARCHAR(STRING) nor VARCHAR(20) limits the length
 				p.integer("a length", 0, math.MaxInt64)
 			}
 			p.expect(")")
 		}
-	case p.accept("DECIMAL"):
+	case p.token.is("NUMERIC") && p.peek().is("("), p.is("DECIMAL"):
+		p.advance()
 		p.decimalType(t)
 	case p.acceptPhrase("ARRAY", "<"):
 		t.Kind, t.Elem = types.Array, p.nestedType(depth+1)
@@ -65,8 +67,9 @@ func (p *parser) decimalType(t *Type) {
 		p.unexpected("a precision and a scale, as in DECIMAL(10, 2),")
 	}
 	t.Kind, t.Precision = types.Decimal, int(p.integer("the precision", 1, types.MaxPrecision))
-	p.expect(",")
-	t.Scale = int(p.integer("the scale", 0, int64(t.Precision)))
+	if p.accept(",") {
+		t.Scale = int(p.integer("the scale", 0, int64(t.Precision)))
+	}
 	p.expect(")")
 }
 

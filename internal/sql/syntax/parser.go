@@ -38,6 +38,9 @@ type parser struct {
 	depth    int
 	sources  int
 	tokens   int
+	// namedInScope are the queries of the enclosing WITH clauses, and repeatedBytes is the text that their uses stand for.
+	namedInScope  []namedQuery
+	repeatedBytes int
 }
 
 func tooLong(at Pos) error {
@@ -155,6 +158,9 @@ func (p *parser) unexpected(wanted string) {
 // hint guesses what the author of an unexpected token meant.
 func (p *parser) hint() string {
 	t, before := p.token, p.previous
+	if advice := missingClauseHint(t, before); advice != "" && p.sources > 0 {
+		return advice
+	}
 	if t.kind == wordToken && !reserved(t.text) {
 		if best := closest(t.text, p.expected); best != "" && best != t.text {
 			return "; did you mean " + best + "?"

@@ -1,6 +1,10 @@
 package syntax
 
-import "github.com/polylog-mq/polylog/internal/sql/types"
+import (
+	"cmp"
+
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
 
 // Resolve returns the type that t describes. declared returns the type that CREATE TYPE gave a
 // name, or nil. The error is an *Error.
@@ -14,7 +18,7 @@ func (t *Type) Resolve(declared func(name string) *types.Type) (*types.Type, err
 
 func (t *Type) resolve(declared func(name string) *types.Type) (r *types.Type, err error) {
 	if t.Name != "" {
-		r = declared(t.Name)
+		r = cmp.Or(declared(t.Name), postgresTypes[t.Name])
 		if r == nil {
 			return nil, Errorf(t, "there is no type %s%s", t.Name, typeHint(t.Name))
 		}
@@ -69,22 +73,20 @@ func typeFits(t *types.Type, depth int, parts *int) bool {
 // typeHint says what to write in place of an unknown type.
 func typeHint(name string) string {
 	switch name {
-	case "TEXT", "CHAR", "UUID", "JSON":
+	case "CHAR", "CHARACTER", "UUID", "JSON", "JSONB":
 		return "; write STRING"
-	case "FLOAT", "REAL":
+	case "FLOAT4", "REAL":
 		return "; write DOUBLE"
 	case "LONG":
 		return "; write BIGINT"
-	case "SMALLINT", "TINYINT":
+	case "SMALLINT", "INT2", "TINYINT":
 		return "; write INT"
 	case "NUMERIC", "NUMBER":
 		return "; write DECIMAL(precision, scale)"
 	case "DATETIME":
 		return "; write TIMESTAMP"
-	case "BINARY", "VARBINARY", "BLOB", "BYTEA":
+	case "BINARY", "VARBINARY", "BLOB":
 		return "; write BYTES"
-	case "BOOL":
-		return "; write BOOLEAN"
 	}
 	known := []string{"BOOLEAN", "INT", "INTEGER", "BIGINT", "DOUBLE", "STRING", "VARCHAR", "BYTES", "DATE", "TIME", "TIMESTAMP"}
 	if hint := DidYouMean(name, known); hint != "" {

@@ -14,6 +14,12 @@ func Operands(e Expr) []Expr {
 		return e.Operands
 	case *IsNull:
 		return []Expr{e.X}
+	case *IsBoolean:
+		return []Expr{e.X}
+	case *JSONText:
+		return []Expr{e.X}
+	case *Filtered:
+		return []Expr{e.Call, e.Where}
 	case *Between:
 		return []Expr{e.X, e.Low, e.High}
 	case *In:
