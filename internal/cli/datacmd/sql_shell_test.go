@@ -134,6 +134,8 @@ func TestSQLCompletion(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"sel|":                             "SELECT",
+		"SELECT date_t|":                   "DATE_TRUNC(",
+		"SELECT zip ili|":                  "ILIKE",
 		"SELECT * FROM o|":                 "ORDERS",
 		"SELECT * FROM `page|":             "`page-views`",
 		"SELECT * FROM orders wh|":         "WHEN WHERE",
