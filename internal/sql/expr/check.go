@@ -13,7 +13,7 @@ import (
 // has no columns and no declared types. The error is a *syntax.Error, or one of the scope's.
 func Check(e syntax.Expr, scope Scope) (*Node, error) {
 	return checkAll(e, scope, func(c *checker, n *Node) *Node {
-		c.pg.noteNulls(n, false)
+		c.noteNulls(n, false)
 		return n
 	})
 }
@@ -22,7 +22,7 @@ func Check(e syntax.Expr, scope Scope) (*Node, error) {
 // such as "WHERE".
 func CheckCondition(e syntax.Expr, scope Scope, clause string) (*Node, error) {
 	return checkAll(e, scope, func(c *checker, n *Node) *Node {
-		c.pg.noteNulls(n, true)
+		c.noteNulls(n, true)
 		return c.condition(e, n, clause)
 	})
 }
@@ -37,6 +37,8 @@ func CheckAs(e syntax.Expr, scope Scope, t *types.Type) (*Node, error) {
 type checker struct {
 	scope Scope
 	pg    *Postgres
+	// comparisons are the nodes so far that are false where PostgreSQL has NULL, unless pg applies.
+	comparisons []*Node
 	// variables are the parameters of the enclosing lambdas, from the outermost on.
 	variables []types.Field
 	steps     int
@@ -153,7 +155,19 @@ func (c *checker) checkNode(e syntax.Expr) *Node {
 		all := syntax.Operands(e)
 		nodes, _ := c.unifyAll(all, c.checkEach(all), "the list of IN")
 		return c.negateIf(e.Not, c.node(OpIn, types.BooleanType, nodes...))
+	case *syntax.IsBoolean:
+		return c.isBoolean(e)
+	case *syntax.JSONText:
+		x := c.check(e.X)
+		return c.asRewritten(func() *Node { return c.jsonText(e, x) })
+	case *syntax.Filtered:
+		return c.filtered(e)
+	case *syntax.Interval:
+		fail(e, intervalAdvice)
 	case *syntax.Like:
+		if e.IgnoreCase {
+			return c.negateIf(e.Not, c.likeIgnoringCase(e))
+		}
 		args := c.checkEach(syntax.Operands(e))
 		if e.Escape != "" {
 			args = append(args, Constant(types.Value{Bytes: []byte(e.Escape)}, types.StringType))
@@ -320,6 +334,9 @@ func (c *checker) function(e *syntax.Call) *Node {
 		} else {
 			args[i] = c.check(arg)
 		}
+	}
+	if f.Rewritten {
+		return c.postgresFunction(e, args)
 	}
 	return c.call(e, e.Name, args...)
 }

@@ -57,16 +57,20 @@ func isComparison(name string) bool {
 }
 
 // noteNulls notes a comparison whose NULL would show in the result. isCondition means that NULL counts as false in n.
-func (pg *Postgres) noteNulls(n *Node, isCondition bool) {
-	if pg == nil || pg.Applies {
+func (c *checker) noteNulls(n *Node, isCondition bool) {
+	if len(c.comparisons) == 0 || c.pg.Applies {
 		return
 	}
-	if !isCondition && (n.Op == OpIn || n.Op == OpCall && (isComparison(n.Name) || n.Name == "LIKE")) {
-		pg.Removes(function.NullComparison)
+	if !isCondition && slices.Contains(c.comparisons, n) {
+		c.pg.Removes(function.NullComparison)
+	}
+	if n.Op == OpCoalesce && len(n.Args) == 2 && n.Args[1].Equal(Constant(types.BoolValue(false), types.BooleanType)) {
+		c.noteNulls(n.Args[0], true)
+		return
 	}
 	for i, arg := range n.Args {
 		passesOn := n.Op == OpAnd || n.Op == OpOr || n.Op == OpLet && i == 1
-		pg.noteNulls(arg, isCondition && passesOn || n.Op == OpCase && i%2 == 0 && i < len(n.Args)-1)
+		c.noteNulls(arg, isCondition && passesOn || n.Op == OpCase && i%2 == 0 && i < len(n.Args)-1)
 	}
 }
 
@@ -92,13 +96,12 @@ func (c *checker) postgresCall(at syntax.Node, name string, args []*Node) *Node 
 		pg.Lacks(name)
 	}
 	variant := pg.Applies && d != ""
-	if d != function.NullComparison { // see noteNulls
+	n := c.resolve(at, &Node{Op: OpCall, Name: name, Args: args, Postgres: variant})
+	if d == function.NullComparison {
+		c.comparisons = append(c.comparisons, n)
+	} else {
 		pg.Removes(d)
 	}
-	if !variant && (name == "LCASE" || name == "UCASE") && len(args) == 2 {
-		args = args[:1]
-	}
-	n := c.resolve(at, &Node{Op: OpCall, Name: name, Args: args, Postgres: variant})
 	if n.Type.Kind == types.Decimal && origin == "" && !hasFixedScale(name, args, n.Type) {
 		origin = Unscaled
 	}
@@ -135,11 +138,15 @@ func (c *checker) compareInPostgres(at syntax.Node, op string, args []*Node) {
 		pg.Removes(function.NaNDifference(Arguments(args)))
 	}
 	// Digits below a millisecond do not decide whether a time is before one that has none.
-	if exact := map[string]int{"<": 1, ">=": 1, ">": 0, "<=": 0}; !isComparison(op) || op == "=" || op == "<>" {
-		pg.Equates(args...)
-	} else {
-		pg.Equates(args[exact[op]])
+	switch op {
+	case "<", ">=":
+		pg.Equates(args[1])
 		pg.Orders(args...)
+	case ">", "<=":
+		pg.Equates(args[0])
+		pg.Orders(args...)
+	default:
+		pg.Equates(args...)
 	}
 }
 
@@ -170,16 +177,10 @@ func (c *checker) postgresOperands(at syntax.Node, name string, args []*Node) []
 		}
 		pg.ComputesWith(n)
 	}
-	switch {
-	case name == "LIKE" && len(args) == 2:
+	if name == "LIKE" && len(args) == 2 {
 		if pattern := args[1]; (pattern.Op != OpConstant || bytes.ContainsRune(pattern.Bytes, '\\')) && pg.Removes(function.LikeEscape) {
 			return append(args, Constant(types.Value{Bytes: []byte{'\\'}}, types.StringType))
 		}
-	case name == "LCASE" || name == "UCASE":
-		if pg.Collation == OtherCollation {
-			pg.Remains(function.LocaleCase)
-		}
-		return append(args, Constant(types.BoolValue(pg.Collation == ASCII), types.BooleanType))
 	}
 	return args
 }
@@ -231,6 +232,7 @@ func (c *checker) postgresNode(n *Node) *Node {
 	switch n.Op {
 	case OpIn:
 		c.compareInPostgres(syntax.Pos{}, "IN", n.Args)
+		c.comparisons = append(c.comparisons, n)
 		n.Postgres = pg.Applies && !envfault.On(envfault.NotInFindsNull)
 	case OpCast: // an implicit one, which PostgreSQL may not need
 		origin = n.Args[0].Origin

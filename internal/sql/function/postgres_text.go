@@ -3,8 +3,6 @@ package function
 import (
 	"bytes"
 	"errors"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -26,20 +24,10 @@ func characterOffset(b []byte, n int64) int {
 }
 
 func definePostgresText(r *registry) {
-	length, part, left, right := r.variant("LEN"), r.variant("SUBSTRING"), r.variant("LPAD"), r.variant("RPAD")
-	for _, form := range []struct {
-		t string
-		m measure
-	}{{"STRING", characters}, {"BYTES", "BYTES"}} {
-		t, m := form.t, form.m
-		length.row("value "+t+" -> INT", func(_ *Context, a []types.Value) (types.Value, error) { return integer(m.length(a[0].Bytes)) })
-		part.row("value "+t+"; position INT | length INT -> "+t, m.overlap)
-	}
-	left.row("value STRING; length INT; padding STRING -> STRING", padOrCut(true))
-	right.row("value STRING; length INT; padding STRING -> STRING", padOrCut(false))
-	for _, f := range []*Function{length, part, left, right} {
-		f.removing(textPositions)
-	}
+	r.variant("SUBSTRING").row("value STRING; position INT | length INT -> STRING", characters.overlap).
+		row("value BYTES; position INT | length INT -> BYTES", measure("BYTES").overlap).removing(textPositions)
+	r.variant("LPAD").row("value STRING; length INT; padding STRING -> STRING", padOrCut(true)).removing(textPositions)
+	r.variant("RPAD").row("value STRING; length INT; padding STRING -> STRING", padOrCut(false)).removing(textPositions)
 	trimming := func(trim func([]byte, string) []byte) rowFunc {
 		return func(_ *Context, a []types.Value) (types.Value, error) { return borrow(trim(a[0].Bytes, " ")) }
 	}
@@ -51,8 +39,8 @@ func definePostgresText(r *registry) {
 		}
 		return replace(c, a)
 	}).removing(emptySearch)
-	r.variant("LCASE").row("text STRING; ascii BOOLEAN -> STRING", mapLetters(unicode.ToLower)).removing(letterCase)
-	r.variant("UCASE").row("text STRING; ascii BOOLEAN -> STRING", mapLetters(unicode.ToUpper)).removing(letterCase)
+	r.variant("LOWER").row("text STRING -> STRING", onlyASCIICase('A')).removing(LetterCase)
+	r.variant("UPPER").row("text STRING -> STRING", onlyASCIICase('a')).removing(LetterCase)
 }
 
 // overlap is PostgreSQL's SUBSTRING, in which the positions before the first count towards the length.
@@ -78,15 +66,14 @@ func padOrCut(atStart bool) rowFunc {
 	}
 }
 
-// mapLetters changes the case of each letter alone. The second argument limits that to ASCII, as the collation C does.
-func mapLetters(change func(rune) rune) rowFunc {
+// onlyASCIICase changes the case of the 26 letters from first on, and of no others, as the collation C does.
+func onlyASCIICase(first byte) rowFunc {
 	return func(c *Context, a []types.Value) (types.Value, error) {
-		out := c.Arena.Begin()
-		for _, r := range string(a[0].Bytes) {
-			if r < utf8.RuneSelf || a[1].Int == 0 {
-				r = change(r)
+		out := append(c.Arena.Begin(), a[0].Bytes...)
+		for i, b := range out {
+			if b-first < 26 {
+				out[i] ^= 'a' - 'A'
 			}
-			out = utf8.AppendRune(out, r)
 		}
 		return c.keep(out)
 	}

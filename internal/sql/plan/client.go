@@ -35,6 +35,7 @@ func (p *planner) selectStatement(q *syntax.Query) error {
 		*p = planner{
 			catalog:         p.catalog,
 			props:           p.props,
+			text:            p.text,
 			samples:         p.samples,
 			assumed:         p.assumed,
 			currentRowsOnly: p.currentRowsOnly,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -148,6 +149,9 @@ func (p *planner) finishPostgres(at syntax.Node) error {
 		return syntax.Errorf(at, "%s() changes with time, but a table's row is computed only when its source changes, so it would "+
 			"become outdated: %s", name, clockAdvice)
 	}
+	if castToVarchar.MatchString(p.text) {
+		pg.Remains(function.TextLimit)
+	}
 	if pg.Applies {
 		plan.Version, plan.Semantics = postgresVersion, PostgresSemantics
 	}
@@ -227,11 +231,29 @@ func (p *planner) postgresAggregate(call *syntax.Call, args []*expr.Node) (name 
 	return name, origin
 }
 
+// The syntax tree has neither NULLS LAST, which is its default, nor the length of a VARCHAR.
+var (
+	descending    = regexp.MustCompile(`(?i)\bDESC\b(\s+NULLS\b)?`)
+	nullsLast     = regexp.MustCompile(`(?i)\bDESC\s+NULLS\s+LAST\b`)
+	castToVarchar = regexp.MustCompile(`(?i)\bAS\s+VARCHAR\s*\(\s*\d`)
+)
+
+// sortsNullFirst reports whether the statement's DESC without NULLS FIRST must sort NULL first all the same.
+func (p *planner) sortsNullFirst() bool {
+	if !nullsLast.MatchString(p.text) {
+		return p.pg.Removes(function.NullOrder)
+	}
+	if slices.ContainsFunc(descending.FindAllStringSubmatch(p.text, -1), func(match []string) bool { return match[1] == "" }) {
+		p.pg.Remains(function.MixedNullOrder)
+	}
+	return false
+}
+
 // sortedBy returns one column of a sort order.
 func (p *planner) sortedBy(id int, o syntax.Order) Order {
 	p.pg.Equates(p.ref(id))
 	p.pg.Orders(p.ref(id))
-	nullsFirst := o.NullsFirst || o.Descending && p.pg.Removes(function.NullOrder)
+	nullsFirst := o.NullsFirst || o.Descending && p.pg != nil && p.sortsNullFirst()
 	return Order{Column: id, Descending: o.Descending, NullsFirst: nullsFirst}
 }
 
@@ -245,7 +267,8 @@ func (b *builder) settleBeforeFailure() {
 			mayFail = mayFail || strings.ContainsAny(e.Op, "+-*/%")
 		case *syntax.Call:
 			mayFail = mayFail || kindOf(e) != function.AggregateKind
-		case *syntax.Column, *syntax.Literal, *syntax.Logical, *syntax.IsNull, *syntax.Between, *syntax.In, *syntax.Case:
+		case *syntax.Column, *syntax.Literal, *syntax.Logical, *syntax.IsNull, *syntax.Between, *syntax.In, *syntax.Case, *syntax.IsBoolean,
+			*syntax.Filtered:
 		default:
 			mayFail = true
 		}

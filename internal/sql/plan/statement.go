@@ -138,6 +138,7 @@ func (r *Result) NewQueryID(number uint64, taken func(id string) bool) string {
 type planner struct {
 	catalog Catalog
 	props   properties
+	text    string // of the statement
 	result  Result
 	// samples has those of undeclared topics, and assumed names the fields that assumeField has added to them.
 	samples map[string]*sample
@@ -151,6 +152,8 @@ type planner struct {
 	needsPast bool
 	// needsCurrent is set while planning the table of a join with Join.Current.
 	needsCurrent bool
+	// randomCalls has the first input of the SELECT in which each call of RANDOM() or UUID() was planned.
+	randomCalls map[*syntax.Call]*input
 	// checksPadding is Plan.ChecksPadding.
 	checksPadding bool
 	// retracts means that a query over history groups a table's changes, as the other kinds of queries do, so
@@ -185,11 +188,11 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	if err != nil {
 		return nil, err
 	}
-	p := &planner{catalog: catalog, props: props, mode: Persistent}
+	p := &planner{catalog: catalog, props: props, text: text, mode: Persistent}
 	err = p.statement(s, text)
 	if p.widened && (err != nil || p.mode == Persistent || p.mixesIntegers) {
 		// Wide sums must neither make a statement invalid nor change its sink's schema.
-		narrow := &planner{catalog: catalog, props: props, mode: Persistent, narrowSums: true}
+		narrow := &planner{catalog: catalog, props: props, text: text, mode: Persistent, narrowSums: true}
 		if narrow.statement(s, text) == nil && (err != nil || p.yieldsTo(narrow)) {
 			p, err = narrow, nil
 		}
