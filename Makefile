@@ -171,6 +171,12 @@ migrations: build ## random changes and migrations through the PostgreSQL source
 captured: build ## captured and computed tables equal PostgreSQL through kills, restores and failovers, SEEDS=50 from SEED; needs PostgreSQL
 	export CI=true; $(E2E) -timeout 90m -parallel 4 ./captured -run TestTablesEqualPostgreSQL -seed $(or $(SEED),1) -seeds $(or $(SEEDS),50)
 
+postgres-answers: ## generated queries with the semantics postgres give PostgreSQL's answers, 144 for each of SEEDS=16 from SEED; needs PostgreSQL
+	cd test && CI=true $(GO) test -count=1 -vet=off -timeout 90m -v ./captured -run TestAnswersEqualPostgreSQL -seed $(or $(SEED),1) -oracle-seeds $(or $(SEEDS),16)
+
+postgres-answers-planted: ## shows that `postgres-answers` catches an emptied sum that is 0, and a NOT IN that finds NULL
+	cd test && CI=true $(GO) test -count=1 -vet=off -tags envfault -v ./captured -run TestPlantedDifferences
+
 captured-planted: ## shows that `captured` catches skipped tombstones, a snapshot that ends early, a lost large value and an unchecked catalog
 	$(GO) build -tags envfault -ldflags '$(LDFLAGS)' -o bin/captured/polylog ./cmd/polylog
 	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/captured/polylog $(GO) test -count=1 -vet=off -tags envfault -timeout 60m -v ./captured -run TestPlantedBugs

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -322,7 +321,9 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 		return change, c.markWritten(c.known, change, sink)
 	case p.Relation != nil:
 		declared := *p.Relation
-		declared.Database = cmp.Or(declared.Database, c.imported.database)
+		if c.imported.database.Collation != "" {
+			declared.Database = c.imported.database
+		}
 		declared.Written = c.writtenID(c.known, declared.Topic, sink)
 		if declared.Placement, err = c.newPlacement(jobCommand); err != nil {
 			return nil, err

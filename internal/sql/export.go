@@ -33,7 +33,7 @@ type Exported struct {
 	// Written says that a query which is gone has written the stream's topic, so its partitions are not in time order.
 	Written bool `json:"written,omitempty"`
 	// Database is that of a declared or captured table. With it, an import needs no database.
-	Database *plan.Database `json:"database,omitempty"`
+	Database plan.Database `json:"database,omitzero"`
 }
 
 // Described is an exported statement with what it defines.

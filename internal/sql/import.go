@@ -22,7 +22,7 @@ type imported struct {
 	types        map[string]*types.Type
 	valueColumns map[string]int
 	written      bool
-	database     *plan.Database
+	database     plan.Database
 }
 
 // Import executes an exported statement with the rights of the session's principal, and sets its

@@ -170,7 +170,11 @@ func (g *generator) from(depth int, oneOff bool) (clause string, s, keys scope) 
 		if g.oneIn(4) {
 			on += " AND " + g.expression(pick(g, s, right), boolean, 1)
 		}
-		clause += pick(g, "", "", " LEFT", " LEFT", " RIGHT", " FULL") + " JOIN " + source + " ON " + on
+		on = " ON " + on
+		if table == order[1] && clause[0] == 't' && source[0] == 't' && g.oneIn(4) {
+			on = pick(g, " USING (ref)", " USING (id)", " USING (id, ref)")
+		}
+		clause += pick(g, "", "", " LEFT", " LEFT", " RIGHT", " FULL") + " JOIN " + source + on
 		s, keys = slices.Concat(s, right), slices.Concat(keys, rightKeys)
 	}
 	if g.oneIn(2) {

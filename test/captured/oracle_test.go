@@ -35,7 +35,7 @@ type tally struct{ equal, warned, refused, unanswered int }
 // PostgreSQL's answer, be refused, or warn.
 func TestAnswersEqualPostgreSQL(t *testing.T) {
 	t.Parallel()
-	server, total := pgtest.Start(t, harness.Reserve(t), "timezone=UTC", "jit=off"), new(tally)
+	server, total := startOracle(t), new(tally)
 	for seed := *firstSeed; seed < *firstSeed+*oracleSeeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
@@ -52,6 +52,11 @@ func TestAnswersEqualPostgreSQL(t *testing.T) {
 	if 100*total.warned > maxWarnedShare*all || 100*total.equal < minEqualShare*all {
 		t.Errorf("at most %d %% may warn, and %d %% must be equal", maxWarnedShare, minEqualShare)
 	}
+}
+
+// startOracle starts a PostgreSQL whose sessions print times and intervals as a captured table has them.
+func startOracle(t *testing.T) *pgtest.Server {
+	return pgtest.Start(t, harness.Reserve(t), "timezone=UTC", "intervalstyle=iso_8601", "jit=off")
 }
 
 // oracle is one seed.

@@ -12,6 +12,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 )
 
+// TestPlantedDifferences requires TestAnswersEqualPostgreSQL to find each planted difference within a few seeds.
+func TestPlantedDifferences(t *testing.T) {
+	for _, bug := range []envfault.Bug{envfault.EmptiedSumIsZero, envfault.NotInFindsNull} {
+		t.Run(string(bug), func(t *testing.T) {
+			t.Parallel()
+			cmd := exec.Command(os.Args[0], "-test.run=TestAnswersEqualPostgreSQL", "-test.failfast", "-oracle-seeds=10")
+			cmd.Env = append(os.Environ(), "PLANTED_BUG="+string(bug))
+			out, err := cmd.CombinedOutput()
+			found := regexp.MustCompile(`a silent difference: .*`).Find(out)
+			if err == nil || found == nil {
+				t.Fatalf("no seed has found a difference: %v", err)
+			}
+			t.Logf("caught: %.400s", found)
+		})
+	}
+}
+
 // TestPlantedBugs requires TestTablesEqualPostgreSQL to fail with each bug's symptom within a few seeds. The binary needs
 // the same build tag.
 func TestPlantedBugs(t *testing.T) {

@@ -158,8 +158,8 @@ func (c *checker) checkNode(e syntax.Expr) *Node {
 	case *syntax.IsBoolean:
 		return c.isBoolean(e)
 	case *syntax.JSONText:
-		x := c.check(e.X)
-		return c.asRewritten(func() *Node { return c.jsonText(e, x) })
+		x, keepsSpaces := c.check(e.X), c.pg.Removes(function.CompactJSON)
+		return c.asRewritten(func() *Node { return c.jsonText(e, x, keepsSpaces) })
 	case *syntax.Filtered:
 		return c.filtered(e)
 	case *syntax.Interval:

@@ -11,6 +11,7 @@ import (
 )
 
 // PostgreSQL's spellings are rewritten into operations and functions that release 1.1.0 has, so that its nodes can run the plans.
+// The semantics postgres, which those nodes lack anyway, replaces a few of them with variants.
 
 func stringConstant(text string) *Node {
 	return Constant(types.Value{Bytes: []byte(text)}, types.StringType)
@@ -64,7 +65,7 @@ func (c *checker) likeIgnoringCase(e *syntax.Like) *Node {
 
 // jsonText checks ->>. In the path of EXTRACTJSONFIELD, a number selects an array's element and also an object's member
 // of that name. Each such step therefore gets a condition on the first character of the value that it applies to.
-func (c *checker) jsonText(e *syntax.JSONText, x *Node) *Node {
+func (c *checker) jsonText(e *syntax.JSONText, x *Node, keepsSpaces bool) *Node {
 	if !x.isText() {
 		fail(e, "->> applies to JSON in a STRING, but this is of type %s; write value->field for a STRUCT, or map['key'] for a MAP", x.Type)
 	}
@@ -85,6 +86,9 @@ func (c *checker) jsonText(e *syntax.JSONText, x *Node) *Node {
 			path += `["` + step.Text + `"]`
 		}
 		value := c.call(e, "EXTRACTJSONFIELD", x, stringConstant(path))
+		if keepsSpaces {
+			value = c.resolve(e, &Node{Op: OpCall, Name: "->>", Args: []*Node{x, stringConstant(path)}, Postgres: true})
+		}
 		if conditions == nil {
 			return value
 		}

@@ -27,7 +27,7 @@ func (c *checker) postgresFunction(e *syntax.Call, args []*Node) *Node {
 	case len(args) == 1 && args[0].isText():
 		args[0] = c.unpad(e, args[0])
 		c.pg.ComputesWith(args[0])
-		if e.Name != "LENGTH" && c.hasOnlyASCIILetters() {
+		if (e.Name == "LOWER" || e.Name == "UPPER") && c.hasOnlyASCIILetters() {
 			return c.resolve(e, &Node{Op: OpCall, Name: e.Name, Args: args, Postgres: true})
 		}
 	case len(args) == 2:

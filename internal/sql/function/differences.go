@@ -15,6 +15,7 @@ const (
 	PaddedText     Difference = "the spaces that pad a char(n) count"
 	Exponents      Difference = "a literal with an exponent is a DOUBLE"
 	LetterCase     Difference = "letters outside ASCII change their case, unlike with the collation C"
+	CompactJSON    Difference = "->> gives an object or array without its spaces"
 	ClockInTable   Difference = "a row is not computed again when time passes"
 
 	nanComparison     Difference = "NaN equals nothing"

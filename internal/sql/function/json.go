@@ -143,7 +143,10 @@ func (s pathStep) follow(j jsonText) (found jsonText) {
 	return found
 }
 
-func bindExtractJSON(b *binding) (rowFunc, error) {
+func bindExtractJSON(b *binding) (rowFunc, error) { return bindJSONPath(b, jsonText.text) }
+
+// bindJSONPath binds a function of the value at a path, which is NULL if there is none.
+func bindJSONPath(b *binding, result func(jsonText, *Context) types.Value) (rowFunc, error) {
 	paths, err := cacheFor(b, 1, compileJSONPath)
 	return func(c *Context, a []types.Value) (types.Value, error) {
 		steps, err := paths.get(a[1].Bytes)
@@ -160,7 +163,7 @@ func bindExtractJSON(b *binding) (rowFunc, error) {
 		if len(j) == 0 || j.is('n') {
 			return null()
 		}
-		return j.text(c), nil
+		return result(j, c), nil
 	}, err
 }
 

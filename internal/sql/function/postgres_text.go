@@ -39,6 +39,14 @@ func definePostgresText(r *registry) {
 		}
 		return replace(c, a)
 	}).removing(emptySearch)
+	r.variant("->>").bound("json STRING; path STRING -> STRING", func(b *binding) (rowFunc, error) {
+		return bindJSONPath(b, func(j jsonText, c *Context) types.Value {
+			if j.is('"') {
+				return j.text(c)
+			}
+			return types.Value{Bytes: j}
+		})
+	}).removing(CompactJSON)
 	r.variant("LOWER").row("text STRING -> STRING", onlyASCIICase('A')).removing(LetterCase)
 	r.variant("UPPER").row("text STRING -> STRING", onlyASCIICase('a')).removing(LetterCase)
 }

@@ -15,17 +15,10 @@ import (
 
 // Database is what PostgreSQL knows about a table's columns beyond their types here.
 type Database struct {
+	// Collation is "" if nothing is known.
 	Collation expr.Collation `json:"collation,omitempty"`
 	// Origins has those that are not empty, by the name of their column.
 	Origins map[string]expr.Origin `json:"origins,omitempty"`
-}
-
-// origin returns that of a column. d may be nil.
-func (d *Database) origin(column string) expr.Origin {
-	if d == nil {
-		return ""
-	}
-	return d.Origins[column]
 }
 
 func (d *Database) add(column string, o expr.Origin) {
@@ -49,7 +42,6 @@ func (p *planner) describeCaptured(r, old *Relation, source *feed.Table) error {
 		}
 		return nil
 	}
-	r.Database = new(Database)
 	var truncated []string
 	for _, c := range r.Columns {
 		from := &source.Columns[sourceColumn(source, c.Name)]
@@ -126,10 +118,10 @@ func collationOf(names []string) (all expr.Collation) {
 
 // describeComputed sets the semantics and the Database of a relation that a query fills with the given columns.
 func (p *planner) describeComputed(r *Relation, columns []output) {
-	if !p.pg.On() {
+	if p.pg == nil {
 		return
 	}
-	r.Semantics, r.Database = PostgresSemantics, &Database{Collation: p.pg.Collation}
+	r.Semantics, r.Database = when(p.pg.Applies, PostgresSemantics), Database{Collation: p.pg.Collation}
 	for _, o := range columns {
 		r.Database.add(o.name, p.columns[o.id].origin)
 	}

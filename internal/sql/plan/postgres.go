@@ -52,7 +52,7 @@ func (p *Plan) Pinned(properties map[string]string, relation func(name string) *
 // postgres reports whether a relation, which may be nil, has the semantics postgres.
 func (r *Relation) postgres() bool { return r != nil && r.Semantics == PostgresSemantics }
 
-// sourceNames returns the names that a query and its subqueries read.
+// sourceNames returns the names that a query and its subqueries read. A quoted topic has the name "".
 func sourceNames(q *syntax.Query) (names []string) {
 	sources := []syntax.Source{q.From}
 	for _, j := range q.Joins {
@@ -65,7 +65,7 @@ func sourceNames(q *syntax.Query) (names []string) {
 		if s.Query != nil {
 			names = append(names, sourceNames(s.Query)...)
 		} else {
-			names = append(names, s.Name)
+			names = append(names, when(!s.Topic, s.Name))
 		}
 	}
 	return names
@@ -105,21 +105,29 @@ func (p *planner) chooseSemantics(q *syntax.Query) error {
 
 // followsDatabase reports whether all names are those of captured tables, or of tables that are computed from nothing else.
 func (p *planner) followsDatabase(names []string) bool {
-	mayFollow := func(name string) bool {
-		r := p.catalog.Relation(name)
-		return r != nil && r.Table && r.Derived
+	var captured map[string]bool
+	for _, name := range names {
+		switch r := p.catalog.Relation(name); {
+		case r == nil || !r.Table || !r.Derived:
+			return false
+		case r.Captured != nil || r.Database.Collation != "":
+			continue
+		case p.mode == Pull: // a look-up must not search all queries
+			return false
+		case captured == nil:
+			captured = p.capturedTables()
+		}
+		if !captured[name] {
+			return false
+		}
 	}
-	if slices.ContainsFunc(names, func(name string) bool { return !mayFollow(name) }) {
-		return false // spares most queries the search among all others
-	}
-	captured := p.capturedTables()
-	return !slices.ContainsFunc(names, func(name string) bool { return !captured[name] })
+	return true
 }
 
 // compareSource notes what a source means for the comparison with PostgreSQL.
 func (p *planner) compareSource(r *Relation) {
 	pg, name := p.pg, syntax.FormatName(r.Name)
-	if d := r.Database; d != nil && d.Collation != "" {
+	if d := r.Database; d.Collation != "" {
 		if pg.Collation != "" && pg.Collation != d.Collation {
 			pg.Collation = expr.OtherCollation
 		} else {
@@ -129,7 +137,7 @@ func (p *planner) compareSource(r *Relation) {
 	p.nullKeys = p.nullKeys || r.postgres() && r.Captured == nil && !r.KeyFormat.Unwrapped
 	switch {
 	case !pg.Applies:
-	case r.Captured != nil && r.Database == nil:
+	case r.Captured != nil && r.Database.Collation == "":
 		pg.Remains(function.Difference("the types that " + name + " has in PostgreSQL are unknown until you run CREATE OR REPLACE for it"))
 	case r.Captured == nil && r.Derived && r.Table && !r.postgres():
 		pg.Remains(function.Difference(name + " is computed with other semantics"))

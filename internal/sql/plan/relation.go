@@ -28,8 +28,8 @@ type Relation struct {
 	Captured *Capture `json:"captured,omitempty"`
 	// Semantics is PostgresSemantics, which a query inherits if all its sources have it, or "".
 	Semantics string `json:"semantics,omitempty"`
-	// Database is set in a captured table, unless an earlier release created it, and by a query with PostgresSemantics.
-	Database *Database `json:"database,omitempty"`
+	// Database is set in a captured table, unless an earlier release created it, and in the results of queries over such tables.
+	Database Database `json:"database,omitzero"`
 	// Columns has the key columns first.
 	Columns     []Column    `json:"columns"`
 	KeyFormat   format.Spec `json:"keyFormat"`

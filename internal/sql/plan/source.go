@@ -201,7 +201,7 @@ func (p *planner) from(s syntax.Source) (*input, error) {
 	}
 	for i, read := range r.reads() {
 		c := add(r.Columns[i].Name, r.Columns[i].Type, read)
-		p.columns[c.id].origin = r.Database.origin(c.name)
+		p.columns[c.id].origin = r.Database.Origins[c.name]
 		in.columns = append(in.columns, c)
 		if read.Part == PartKey {
 			in.keys = append(in.keys, key{id: c.id, forms: []form{p.columnForm(in.alias, c)}})
