@@ -56,7 +56,7 @@ func (p *parser) value() Arg {
 	switch {
 	case token == "(":
 		name := p.next()
-		return p.call(strings.Replace(name, "IS_DISTINCT_FROM", "IS DISTINCT FROM", 1), p.list(")"))
+		return p.call(strings.NewReplacer("IS_DISTINCT_FROM", "IS DISTINCT FROM", "POSTGRES_", postgresPrefix).Replace(name), p.list(")"))
 	case token == "[":
 		elements, t, array := p.list("]"), types.NullType, []byte(nil)
 		for _, e := range elements {
@@ -93,7 +93,7 @@ func (p *parser) value() Arg {
 }
 
 func (p *parser) call(name string, args []Arg) Arg {
-	p.called[name] = true
+	p.called[WrittenName(name)] = true
 	var s *Scalar
 	var err error
 	switch f := Lookup(name); {

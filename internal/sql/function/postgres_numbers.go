@@ -26,7 +26,7 @@ func definePostgresNumbers(r *registry) {
 	r.variant("/").
 		bound("x DECIMAL; y DECIMAL -> DECIMAL", bindQuotient).removing(quotientDigits).
 		row("x DOUBLE; y DOUBLE -> DOUBLE", divideDoubles).removing(infiniteQuotient).
-		add("x BIGINT; y BIGINT -> BIGINT", Signature{}) // keeps integers from the signatures above
+		bound("x BIGINT; y BIGINT -> BIGINT", bindIntegerArithmetic) // has no difference, but keeps integers from the signatures above
 	for _, f := range []struct {
 		name    string
 		decimal rounding

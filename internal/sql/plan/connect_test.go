@@ -21,7 +21,7 @@ func TestWhichPlansReadConnectsRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		source := r.Plan.Sources()[0]
-		if got := fmt.Sprint(r.Plan.Version == Version, source.KeyFormat.Connect, source.ValueFormat.Connect); got != want {
+		if got := fmt.Sprint(r.Plan.Version == formsVersion, source.KeyFormat.Connect, source.ValueFormat.Connect); got != want {
 			t.Errorf("%s: the latest version, the key's flag and the value's are %s, want %s", text, got, want)
 		}
 		return r.Plan

@@ -29,7 +29,7 @@ func TestWhichJoinsAndAggregatesNeedTheLatestVersion(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if (r.Plan.Version == Version) != (form != "") {
+		if (r.Plan.Version == formsVersion) != (form != "") {
 			t.Errorf("%s: the plan has version %d; its new form: %q", text, r.Plan.Version, form)
 		}
 	}
