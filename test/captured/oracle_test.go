@@ -48,7 +48,8 @@ func TestAnswersEqualPostgreSQL(t *testing.T) {
 		})
 	}
 	all := total.equal + total.warned + total.refused + total.unanswered
-	t.Logf("%d queries: %d equal, %d warned, %d refused, and %d failed in PostgreSQL", all, total.equal, total.warned, total.refused, total.unanswered)
+	t.Logf("%d queries: %d equal, %d warned, %d refused, and %d failed in PostgreSQL",
+		all, total.equal, total.warned, total.refused, total.unanswered)
 	if 100*total.warned > maxWarnedShare*all || 100*total.equal < minEqualShare*all {
 		t.Errorf("at most %d %% may warn, and %d %% must be equal", maxWarnedShare, minEqualShare)
 	}
@@ -235,7 +236,8 @@ func ourText(t *types.Type, v types.Value) string {
 	case types.Timestamp:
 		return clock(v.Int, time.DateTime+".999")
 	case types.Array:
-		return "{" + strings.ReplaceAll(joined(slices.Collect(v.Elements()), func(e types.Value) string { return ourText(t.Elem, e) }), " ", "") + "}"
+		items := joined(slices.Collect(v.Elements()), func(e types.Value) string { return ourText(t.Elem, e) })
+		return "{" + strings.ReplaceAll(items, " ", "") + "}"
 	default:
 		return fmt.Sprint(v.Int)
 	}

@@ -102,7 +102,8 @@ func postgresWarns(w *world) {
 		"SELECT id FROM orders ORDER BY 1 DESC NULLS LAST, 1 DESC": "NULLS FIRST",
 		"SELECT id FROM names WHERE name = 'a' AND price > 1":      "",
 	})
-	w.contains("a standard source", fmt.Sprint(w.run("CREATE TABLE newer WITH (SEMANTICS='postgres') AS SELECT * FROM old").Warnings), "OLD is computed with other")
+	newer := w.run("CREATE TABLE newer WITH (SEMANTICS='postgres') AS SELECT * FROM old")
+	w.contains("a standard source", fmt.Sprint(newer.Warnings), "OLD is computed with other")
 	const exact = "SELECT id, code || '.' FROM orders WHERE placed >= '2024-01-01' OR code = 'ab' OR mood = 'sad'"
 	w.answersAs(exact, exact)
 

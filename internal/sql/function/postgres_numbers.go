@@ -170,7 +170,8 @@ func counting(inner accumulator, finish func(c *Context, v types.Value, count in
 		words(state).addInt(0, values)
 		return append(state[:word], rest...), nil
 	}
-	update := func(sign int64, apply func(*Context, []byte, []types.Value) ([]byte, error)) func(*Context, []byte, []types.Value) ([]byte, error) {
+	type rowUpdate = func(*Context, []byte, []types.Value) ([]byte, error)
+	update := func(sign int64, apply rowUpdate) rowUpdate {
 		return func(c *Context, state []byte, a []types.Value) ([]byte, error) {
 			if a[0].Null {
 				return state, nil

@@ -261,6 +261,13 @@ func TestStoredStates(t *testing.T) {
 		}
 		got.WriteString(name + " INTEGER of a table " + hex.EncodeToString(state) + "\n")
 	}
+	for _, name := range []string{PostgresName("SUM"), PostgresName("AVG")} {
+		for _, typ := range []*types.Type{types.IntType, types.BigIntType, types.DecimalOf(3, 1)} {
+			g, _ := ResolveOverTable(name, []Arg{{Type: typ}})
+			state, _ := g.Add(newContext(), nil, []types.Value{{Int: 3}})
+			got.WriteString(name + " " + typ.String() + " " + hex.EncodeToString(state) + "\n")
+		}
+	}
 	compareWithFile(t, "testdata/states.txt", got.String())
 }
 
