@@ -84,8 +84,8 @@ help-all: ## also the targets for CI, releases, benchmarks and reports
 
 ##@ Also run by CI
 
-race: ## the packages with goroutines, under the race detector; needs a C compiler
-	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -short -vet=off $(RACED)
+race: ## the packages with goroutines, under the race detector, with eight processors; needs a C compiler
+	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -cpu 8 -short -vet=off $(RACED)
 
 # Fills the build cache for `race`. Go does not cache linked tests, so nothing is linked.
 race-compile:
@@ -217,7 +217,7 @@ redis-crash: build ## kill -9 during Redis transactions, ROUNDS times on one nod
 	$(E2E) -timeout 90m -v ./cluster -run TestRedisTransactionsSurviveKills -redis-kills $(ROUNDS)
 
 session-crash: build ## kill -9 under AMQP 1.0 and MQTT clients, KILLS=20 times on three nodes
-	$(E2E) -timeout 60m -v ./cluster -run 'Test(AMQP10|MQTT)SurvivesKills' -amqp10-kills $(or $(KILLS),20) -mqtt-kills $(or $(KILLS),20)
+	$(E2E) -timeout 60m -v ./cluster -run 'Test(AMQP10|MQTT)SurvivesKills|TestMQTTStoresQoS2Once' -amqp10-kills $(or $(KILLS),20) -mqtt-kills $(or $(KILLS),20)
 
 sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
 	$(E2E) -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
@@ -350,6 +350,10 @@ cover: ## lines of store, replica and state that tests and simulator run togethe
 	GOCOVERDIR=$(CURDIR)/bin/cover ./bin/polylog-sim -seeds $(COVERSEEDS)
 	@$(GO) tool covdata textfmt -i=bin/cover -o bin/cover.txt
 	@$(GO) tool covdata percent -i=bin/cover
+
+site: build ## the manual as a static web site, in bin/site
+	rm -rf bin/site
+	./bin/polylog manual --site bin/site
 
 screenshot: build ## retakes the README's picture of the console; needs Chromium
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog README_SCREENSHOT=$(CURDIR)/docs/images/console.png $(GO) test -count=1 -v ./console -run TestScreenshot

@@ -34,6 +34,10 @@ const (
 	CloudBuckets
 	// PostgresSemantics means that SQL relations and plans may have the semantics postgres.
 	PostgresSemantics
+	// LargeItems means that an item's value may have item.MaxLargeValue bytes.
+	LargeItems
+	// MQTTReceipts means that an MQTT session stores the packet identifiers of its messages of QoS 2.
+	MQTTReceipts
 	capabilities
 )
 
@@ -46,6 +50,8 @@ var levels = [capabilities]uint32{
 	FitnessReports:       5,
 	CloudBuckets:         5,
 	PostgresSemantics:    5,
+	LargeItems:           5,
+	MQTTReceipts:         5,
 }
 
 // Level returns the feature level that brings the capability.

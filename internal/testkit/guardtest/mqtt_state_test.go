@@ -1,6 +1,7 @@
 package guardtest
 
 import (
+	"net"
 	"strings"
 	"testing"
 
@@ -38,6 +39,7 @@ func (n *node) itemBytes() int64 {
 }
 
 func TestMQTTStateNeedsRights(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	for user, x := range map[string]struct {
 		mqttRights
@@ -67,6 +69,7 @@ func TestMQTTStateNeedsRights(t *testing.T) {
 }
 
 func TestAnEmptyMQTTSessionKeepsNobodyOut(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	n.grantMQTT("device", mqttPublisher)
 	for user, rights := range map[string]mqttRights{"no-rights": noMQTTRights, "publisher": mqttPublisher} {
@@ -75,6 +78,36 @@ func TestAnEmptyMQTTSessionKeepsNobodyOut(t *testing.T) {
 		n.visitMQTT(user, id, "forbidden")
 		if first, second := n.visitMQTT("device", id, ""), n.visitMQTT("device", id, ""); first || !second {
 			t.Errorf("after %s, session present: %t, then %t", user, first, second)
+		}
+	}
+}
+
+// One message needs space, and the other replaces one of its size, but has a subscriber.
+func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
+	n := start(t)
+	publishers := map[string]*net.TCPConn{"new": n.connect(&mqttProtocol, root), "replaced": n.connect(&mqttProtocol, root)}
+	n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/amq.topic/q/"+topic, `{"routing_key":"replaced"}`), "201 ")
+	n.ask(&mqttProtocol, publishers["replaced"], mqttPublish("replaced", "old", true))
+	setLimit := func(limit string) {
+		if err := n.Set("memory.refuse-above", limit); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setLimit("1MiB")
+	n.until("the alarm is seen", func() bool { return strings.HasPrefix(n.askRedis("XADD "+topic+" * a b"), "-OOM") })
+	for name, c := range publishers {
+		if _, err := c.Write(mqttPublish(name, "now", true)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.until("the publishers are blocked", func() bool { return strings.Count(n.askHTTP("GET /api/connections", ""), `"state":"blocked"`) == 2 })
+	if got := n.retainedOn("replaced"); strings.Contains(got, "now") {
+		t.Errorf("%q is retained before it can be routed", got)
+	}
+	setLimit("4GiB")
+	for name, c := range publishers {
+		if answer := mqttAnswer(c, nil); !strings.HasPrefix(answer, "PUBACK") || !strings.Contains(n.retainedOn(name), "now") {
+			t.Errorf("%s: the answer is %q", name, answer)
 		}
 	}
 }

@@ -45,6 +45,16 @@ type Table struct {
 	// Collations names the C library's locales of the database and of the columns, and has "" for any other collation.
 	// It is only for the statement that declares the table, and not in the feed.
 	Collations []string `json:"-"`
+	// Omissions are for the statement that declares the table. A feed's records do not have them.
+	Omissions []Omission `json:"-"`
+}
+
+// Omission is a part of the database's table that a feed cannot have.
+type Omission struct {
+	// Column names a column that is missing. It is empty if rows are.
+	Column string
+	// Text names the part, the cause and the cure.
+	Text string
 }
 
 // Column is a column of a Table.

@@ -51,7 +51,11 @@ func (c *connector) DescribeTable(ctx context.Context, name string) (*feed.Table
 		return nil, err
 	}
 	described, err := t.describe(ctx, db)
-	if source, ok := db.(collator); ok && err == nil {
+	if err != nil {
+		return nil, err
+	}
+	described.Omissions = c.feedOmissions(&p, t.Table)
+	if source, ok := db.(collator); ok {
 		err = source.addCollations(ctx, t.OID, described)
 	}
 	return described, err
