@@ -105,7 +105,7 @@ func nullGroups(w *world) {
 		for _, got := range [][]string{
 			w.run("FLUSH sums").Warnings,
 			w.warningsOf("SELECT * FROM kinds"),
-			w.warningsOf("SELECT SUM(c) FROM sums"),
+			w.warningsOf("SELECT MAX(c) FROM sums"),
 		} {
 			if missing == 0 {
 				w.equal(change, got, nil)
