@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
@@ -179,7 +180,7 @@ func counting(inner accumulator, finish func(c *Context, v types.Value, count in
 			return change(state, sign, func(rest []byte) ([]byte, error) { return apply(c, rest, a) })
 		}
 	}
-	count := func(state []byte) int64 { return words(zeroFilled(state[:len(state):len(state)], word)).int(0) }
+	count := func(state []byte) int64 { return words(zeroFilled(slices.Clip(state), word)).int(0) }
 	return accumulator{
 		add: update(1, inner.add), retract: update(-1, inner.retract),
 		merge: func(c *Context, state, later []byte) ([]byte, error) {

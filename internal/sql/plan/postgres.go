@@ -88,10 +88,12 @@ func (p *planner) chooseSemantics(q *syntax.Query) error {
 		p.warn(fmt.Sprintf("The query keeps %s semantics with its state. To change them, drop it and create it again%s.",
 			cmp.Or(p.continued.Semantics, "its"), p.continued.DropHint()))
 	}
-	switch err := p.checkPostgres(); {
-	case pg.Applies && err != nil:
+	err := p.checkPostgres()
+	if pg.Applies && err != nil {
 		return err
-	case !pg.Applies && (err != nil || p.props.legacy || !p.followsDatabase(names)):
+	}
+	hasCure := err == nil && !p.props.legacy
+	if !pg.Applies && (!hasCure || !p.followsDatabase(names)) {
 		return nil
 	}
 	p.pg = pg
