@@ -113,7 +113,7 @@ func checkScalar(t *testing.T, r *rand.Rand, s *Scalar, args []Arg) {
 
 func TestEverySignatureSurvivesRandomValues(t *testing.T) {
 	for name, f := range table() {
-		if f.Lambda {
+		if f.Lambda || f.Rewritten {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -260,6 +260,13 @@ func TestStoredStates(t *testing.T) {
 			state, _ = g.Add(newContext(), state, []types.Value{{Int: n}})
 		}
 		got.WriteString(name + " INTEGER of a table " + hex.EncodeToString(state) + "\n")
+	}
+	for _, name := range []string{PostgresName("SUM"), PostgresName("AVG")} {
+		for _, typ := range []*types.Type{types.IntType, types.BigIntType, types.DecimalOf(3, 1)} {
+			g, _ := ResolveOverTable(name, []Arg{{Type: typ}})
+			state, _ := g.Add(newContext(), nil, []types.Value{{Int: 3}})
+			got.WriteString(name + " " + typ.String() + " " + hex.EncodeToString(state) + "\n")
+		}
 	}
 	compareWithFile(t, "testdata/states.txt", got.String())
 }

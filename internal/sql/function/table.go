@@ -26,6 +26,8 @@ type Function struct {
 	Signatures  []Signature
 	// Lambda is set for the functions that take a lambda, which package expr checks and evaluates.
 	Lambda bool
+	// Rewritten is set for the functions that package expr replaces with calls of others.
+	Rewritten bool
 }
 
 // Signature is one way to call a function. In its types, T, K and V stand for any one type, ANY
@@ -37,6 +39,8 @@ type Signature struct {
 	takesNull bool // the function decides what a NULL argument means
 	scalar    func(b *binding) (rowFunc, error)
 	aggregate func(b *binding) (accumulator, error)
+	// difference is what the signature of a variant removes: see PostgresRule.
+	difference Difference
 }
 
 // Param is a parameter. A variadic parameter takes any number of arguments, or none.
@@ -85,6 +89,7 @@ var table = sync.OnceValue(func() map[string]*Function {
 		defineArithmetic, defineComparisons, defineNumbers, defineRounding, defineText, defineMasks, defineSplits, defineEncodings,
 		defineRegexps, defineArrays, defineArraySets, defineMaps, defineJSON, defineTimes, defineTimeFormats, defineURLs,
 		defineNulls, defineTableFunctions, defineSums, defineWideSums, defineCollectors, defineSelectors, defineTableExtremes,
+		defineRewritten, definePostgres,
 	} {
 		define(r)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -137,6 +138,7 @@ func (r *Result) NewQueryID(number uint64, taken func(id string) bool) string {
 type planner struct {
 	catalog Catalog
 	props   properties
+	text    string // of the statement
 	result  Result
 	// samples has those of undeclared topics, and assumed names the fields that assumeField has added to them.
 	samples map[string]*sample
@@ -150,6 +152,8 @@ type planner struct {
 	needsPast bool
 	// needsCurrent is set while planning the table of a join with Join.Current.
 	needsCurrent bool
+	// randomCalls has the first input of the SELECT in which each call of RANDOM() or UUID() was planned.
+	randomCalls map[*syntax.Call]*input
 	// checksPadding is Plan.ChecksPadding.
 	checksPadding bool
 	// retracts means that a query over history groups a table's changes, as the other kinds of queries do, so
@@ -163,8 +167,14 @@ type planner struct {
 	continued *Plan
 	// rebuilds means that the statement asks for a rebuild, even if its table is new.
 	rebuilds bool
-	// usesLatest means that the plan has a form of the highest Version.
+	// usesLatest means that the plan has a form of formsVersion.
 	usesLatest bool
+	// pg is nil unless the statement has the semantics postgres, or reads only what follows a database.
+	pg *expr.Postgres
+	// semanticsInWith means that the statement itself, and not its session, has set props.semantics.
+	semanticsInWith bool
+	// nullKeys means that a key column can be NULL, because it is a group's.
+	nullKeys bool
 }
 
 // Statement plans a *syntax.Query, Create, Refresh, InsertSelect, InsertValues, Alter, Drop, CreateType or
@@ -178,17 +188,20 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	if err != nil {
 		return nil, err
 	}
-	p := &planner{catalog: catalog, props: props, mode: Persistent}
+	p := &planner{catalog: catalog, props: props, text: text, mode: Persistent}
 	err = p.statement(s, text)
 	if p.widened && (err != nil || p.mode == Persistent || p.mixesIntegers) {
 		// Wide sums must neither make a statement invalid nor change its sink's schema.
-		narrow := &planner{catalog: catalog, props: props, mode: Persistent, narrowSums: true}
+		narrow := &planner{catalog: catalog, props: props, text: text, mode: Persistent, narrowSums: true}
 		if narrow.statement(s, text) == nil && (err != nil || p.yieldsTo(narrow)) {
 			p, err = narrow, nil
 		}
 	}
 	if err == nil && p.result.Plan != nil {
 		err = p.setSemantics()
+	}
+	if err == nil && p.result.Plan != nil {
+		err = p.finishPostgres(s)
 	}
 	if err != nil {
 		return nil, err

@@ -32,6 +32,8 @@ const (
 	FitnessReports
 	// CloudBuckets means that the bucket may be one of Azure or Google, which the previous release cannot open.
 	CloudBuckets
+	// PostgresSemantics means that SQL relations and plans may have the semantics postgres.
+	PostgresSemantics
 	// LargeItems means that an item's value may have item.MaxLargeValue bytes.
 	LargeItems
 	// MQTTReceipts means that an MQTT session stores the packet identifiers of its messages of QoS 2.
@@ -47,6 +49,7 @@ var levels = [capabilities]uint32{
 	LastingSubscriptions: 3,
 	FitnessReports:       5,
 	CloudBuckets:         5,
+	PostgresSemantics:    5,
 	LargeItems:           5,
 	MQTTReceipts:         5,
 }
