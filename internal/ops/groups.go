@@ -119,8 +119,8 @@ type Position struct {
 	AgeError error
 	// Pending is the number of records that were delivered and not acknowledged.
 	Pending int64
-	// Member is the client that the partition is assigned to, "" if none.
-	Member string
+	// Member is the client that the partition is assigned to, "" if none. MemberID is its id in the group.
+	Member, MemberID string
 
 	// facts holds what the shard of a consumer group or Redis group knows, until measure has completed it.
 	facts lag.Partition
@@ -136,6 +136,14 @@ func (p *Position) Found() int64 {
 		return 0
 	}
 	return min(max(p.facts.CountedTo-p.At, 0), p.Lag)
+}
+
+// Unassigned is lag.Partition.Unassigned.
+func (p *Position) Unassigned() bool { return p.facts.Unassigned() }
+
+// Reads reports whether the group has a position in a topic or stream.
+func (g *Group) Reads(t *shard.Topic) bool {
+	return slices.ContainsFunc(g.Positions, func(p Position) bool { return slices.Contains(t.Partitions, p.Log) })
 }
 
 // Committed returns At, or lag.NoCommit.

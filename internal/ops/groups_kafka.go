@@ -112,7 +112,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 		}
 	}
 	for name, facts := range topics {
-		facts.Kept = lag.KeepsTopics(s.ProtocolType, s.Phase.String())
+		facts.SetGroup(s.ProtocolType, s.Phase.String())
 		read.setTopic(name, facts)
 	}
 	for _, m := range s.Missed {
@@ -127,7 +127,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 			for _, n := range t.Partitions {
 				x.Parts = append(x.Parts, partName(t.Topic, n))
 				if p := read.of(t.Topic, n); p != nil && s.Type != group.Share { // see addShares
-					p.Member, p.facts.Assigned = x.Client, true
+					p.Member, p.MemberID, p.facts.Assigned = x.Client, x.ID, true
 				}
 			}
 		}

@@ -195,12 +195,50 @@ func (o *Operator) PutHealthRule(ctx context.Context, asked *apitypes.HealthRule
 	if err != nil {
 		return apitypes.HealthRule{}, err
 	}
+	if err := o.checkObservable(ctx, &r); err != nil {
+		return apitypes.HealthRule{}, err
+	}
 	if err := NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r); err != nil {
 		return apitypes.HealthRule{}, err
 	}
 	stored := r.Describe()
 	stored.Warning = o.whyIdle(ctx, &r)
 	return stored, nil
+}
+
+// checkObservable refuses an expectation for an existing log whose readers it would not reach: groups have rules of their
+// own, and other readers keep no position in the server.
+func (o *Operator) checkObservable(ctx context.Context, r *health.Rule) error {
+	x := r.Object
+	t := o.broker.Metadata.TopicOf(x.Vhost, x.Name)
+	if r.Mute != "" || r.IsPattern() || t == nil || !t.IsLog() || t.Mirror.Phase.Closed() {
+		return nil
+	}
+	declared := t.Definition != nil
+	if declared && x.Kind != health.Queue || !declared && x.Kind != health.Topic {
+		return nil
+	}
+	accounts, err := AwaitAccounts(ctx, o.broker, t.Partitions, shard.CountsOnly)
+	if err != nil {
+		return err
+	}
+	hasWorkers := !declared && slices.ContainsFunc(accounts, func(a shard.Accounts) bool { return a.Queue != nil })
+	if hasWorkers || len(StreamConsumers(ctx, o.node)[t.ID]) > 0 {
+		return nil
+	}
+	groups, _, err := o.MeasureGroups(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(groups, func(g Group) bool { return g.Reads(t) }); i >= 0 {
+		return Errorf(Conflict, "an expectation for %s would have no effect, because only groups read it: set one for the group %q",
+			x, groups[i].GroupID)
+	}
+	if declared {
+		return nil
+	}
+	return Errorf(Conflict, "an expectation for %s would have no effect, because it has had no AMQP or SQS consumer, and "+
+		"other readers without a group keep no position in the server: start its workers first", x)
 }
 
 // whyIdle says why a rule has no effect at present, or returns "". A rule may precede its object, so that is no error.

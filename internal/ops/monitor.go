@@ -68,7 +68,7 @@ func (o *Operator) VisibleFindings(j *health.Judgement) (visible []health.Findin
 			return !monitors && (x.Connection || x.Topic != "" && o.Authorize(access.Describe, access.Topic, x.Topic) != nil)
 		})
 		if len(f.Evidence) < facts {
-			f.Message = cmp.Or(f.Redacted, f.Message)
+			f.Message, f.Remedy = cmp.Or(f.Redacted, f.Message), cmp.Or(f.RedactedRemedy, f.Remedy)
 		}
 		visible = append(visible, f)
 	}

@@ -31,8 +31,8 @@ func (g *groups) trackTopics(e *replica.Entry, c group.Command) {
 		g.trackSubscriptions(c.Group)
 	}
 	for _, id := range g.missed.committed {
-		if g.state.Untracked(g.missed.group, id) {
-			g.track(g.missed.group, g.all.node.Topics.ByID(id))
+		if t := g.all.node.Topics.ByID(id); t != nil && g.state.Untracked(g.missed.group, id, len(t.Partitions)) {
+			g.track(g.missed.group, t)
 		}
 	}
 }

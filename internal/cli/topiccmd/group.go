@@ -168,7 +168,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	reads := merge(commits, g.Members, g.Tracked...)
 	for _, r := range reads {
 		r.facts.Committed = slices.ContainsFunc(slices.Collect(maps.Values(r.committed)), func(offset int64) bool { return offset >= 0 })
-		r.facts.Kept = lag.KeepsTopics(g.ProtocolType, g.State)
+		r.facts.SetGroup(g.ProtocolType, g.State)
 	}
 	for _, m := range g.Missed {
 		if i := slices.IndexFunc(reads, func(r *read) bool { return r.topic == m.Topic }); i >= 0 {

@@ -78,17 +78,20 @@ func (a *app) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 	if err != nil {
 		return err
 	}
+	// The client checks for members itself, so that a dry run fails too.
+	if len(g.Members) > 0 {
+		return kafkaclient.NonEmptyGroup.Err()
+	}
 	commits, err := c.OffsetsOf(&g).Commits(ctx, group)
 	if err != nil {
 		return err
 	}
 	if len(commits) == 0 && len(o.topics) == 0 {
+		if len(g.Tracked) > 0 {
+			return command.Hinted(errors.New("it has not committed yet"), "name its topics with --topic", command.ExitNotFound)
+		}
 		return command.Hinted(kafkaclient.GroupIDNotFound.Err(),
 			"to prepare a group that has read nothing yet, name topics with --topic", command.ExitNotFound)
-	}
-	// The client checks for members itself, so that a dry run fails too.
-	if len(g.Members) > 0 {
-		return kafkaclient.NonEmptyGroup.Err()
 	}
 	lines := []seekLine{}
 	for _, r := range merge(commits, nil) {

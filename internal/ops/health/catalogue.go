@@ -140,15 +140,13 @@ const ifIntended = "If that is intended, run: polylog health expect OBJECT --max
 const (
 	poisonRemedy = "Find out in the workers' log why the message at that offset fails. " +
 		"A delivery limit and a dead-letter target would move such messages aside. " + ifIntended
-	// recordRemedy omits the topic, which not every user who sees the group may know.
+	// recordRemedy keeps TOPIC, PARTITION and OFFSET only for a user who may not know the topic.
 	recordRemedy = "Look at the consumer's log, and restart it. If it stops again, a record at or soon after that offset may be the cause: " +
 		"see it with 'polylog consume TOPIC -p PARTITION -o OFFSET -n 1'. To skip one, stop the group and run " +
 		"'polylog group seek GROUP --topic TOPIC -p PARTITION --shift 1'. " + ifIntended
 	pendingRemedy = "Check that the consumers send XACK. If that client has gone or changed its name, take over its entries with XAUTOCLAIM. " + ifIntended
 	trimRemedy    = "Raise the MAXLEN or lower the MINID with which the stream is trimmed, or lengthen its retention if it has one. " +
 		"Or make the group keep up and send XACK. Send the lost entries again if they matter."
-	rejectedRemedy = "Give the queue a dead-letter target, and find out in the workers' log why they reject everything. " +
-		"Send the lost messages again if they matter."
 )
 
 // ReaderCauses lists the causes of ReaderBehind. If a reader's partitions differ, the earliest one is reported.
@@ -156,6 +154,10 @@ var ReaderCauses = []CauseInfo{
 	{
 		OpenTransaction, "The reader waits at the last stable offset.",
 		"Make the producer commit or abort its transaction, or stop it and let the transaction time out.",
+	},
+	{
+		Unassigned, "A group that assigns its own partitions ignores added ones (check `flows`).",
+		"Assign the added partitions to a consumer, or restart the consumers so that they find them. " + ifIntended,
 	},
 	{NoConsumer, "There is no member, subscription or recent receive.", "Start the consumers, or delete what is no longer used. " + ifIntended},
 	{

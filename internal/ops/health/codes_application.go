@@ -162,12 +162,12 @@ var applicationCodes = []Entry{
 	},
 	{
 		MessagesLost, on(Group, Stream), "losses", Warning, loss,
-		"Retention or a trim has passed a group or a Kinesis reader.",
+		"Retention, a trim or a deletion has passed a group or a Kinesis reader.",
 		"Lengthen the retention, or make the reader keep up. Send the lost messages again if they matter.",
 	},
 	{
 		MessagesLost, on(Topic), "losses", Warning, loss,
-		"Retention or a trim has passed the workers of a topic.",
+		"The workers of a topic have missed or dropped messages.",
 		"Lengthen the retention, or add workers. If they are retired, run 'polylog queue purge', which keeps the records.",
 	},
 	{
@@ -237,8 +237,8 @@ var applicationCodes = []Entry{
 	},
 	{
 		MessagesLost, on(Queue), "flows", Warning, loss,
-		"SQS retention, the max length or `failing` workers have dropped unacknowledged messages.",
-		"Add consumers, or raise the retention or max length. If the queue is meant to overflow, give it a policy with overflow=drop-head.",
+		"Unacknowledged messages were dropped; the cause says how.",
+		"Add consumers, lengthen the retention, or give the queue a dead-letter target. See 'polylog manual reference/health-losses'.",
 	},
 	{
 		KeyUnroutable, on(Exchange), "flows", Warning, loss,

@@ -6,7 +6,8 @@
 //	history ◀────▶┘
 //
 // Observations are facts, which come from package healthcollector. The Catalogue gives each code its check, severity,
-// harm and remedy. Rules are what operators expect of an object, and what they have muted. The History holds what one
+// harm and remedy, and Rulings gives each way in which messages leave an account its verdict.
+// Rules are what operators expect of an object, and what they have muted. The History holds what one
 // observation cannot show, such as progress.
 //
 // The package has no clock and does no I/O, so scripts test it.

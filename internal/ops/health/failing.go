@@ -15,10 +15,8 @@ type streak struct {
 	// The failures happened after first, and up to last. redelivered of them were followed by a redelivery.
 	failures, redelivered int64
 	first, last           time.Time
-	// dropped of the failures have deleted their message. lost is that number in the latest streak that has reached the
-	// limit, and lostAt when it last rose. Those two outlast the streak.
-	dropped, lost int64
-	lostAt        time.Time
+	// dropped of the failures have deleted their message.
+	dropped int64
 }
 
 // tally has the counters of all of a reader's partitions.
@@ -50,7 +48,6 @@ func (j *judge) failing(parts []Reader, stands bool) *streak {
 	if j.now.After(s.seen) {
 		s.observe(counts, j.rules.limit(o), j.now)
 	}
-	j.rejectedLoss(o, s)
 	needed := j.limit(o)
 	if stands {
 		needed /= 2
@@ -63,19 +60,6 @@ func (j *judge) failing(parts []Reader, stands bool) *streak {
 
 func (s *streak) lasted(d time.Duration) bool {
 	return s.failures >= minFailures && s.last.Sub(s.first) >= d
-}
-
-// rejectedLoss warns of the messages that failing workers have dropped, as long as of any other loss. It is in the check
-// flows also for a topic, because it must not fail the older check losses.
-func (j *judge) rejectedLoss(o Object, s *streak) {
-	if s.lost == 0 || j.now.Sub(s.lostAt) >= LossTime {
-		return
-	}
-	j.add(&Condition{
-		Code: MessagesLost, Object: o, Cause: Rejected, Check: "flows", Amount: s.lost,
-		Message:  fmt.Sprintf("%s has dropped %d (rejected without a dead-letter target, while none was acknowledged)", o.title(), s.lost),
-		Evidence: []Fact{{Name: "dropped in all", Value: strconv.FormatInt(s.outcomes.Dropped, 10)}, {Name: "last drop", Value: j.ago(s.lostAt)}},
-	}, s.lostAt).advise(rejectedRemedy)
 }
 
 // observe extends or ends the streak. A pause does not end it while the messages wait for their next attempt.
@@ -97,12 +81,7 @@ func (s *streak) observe(counts tally, limit time.Duration, now time.Time) {
 			s.first, s.redelivered, s.dropped = s.seen, 0, 0
 		}
 		s.failures, s.redelivered, s.last = s.failures+failed, s.redelivered+again, now
-		if n := o.Dropped - s.outcomes.Dropped; n > 0 {
-			s.dropped += n
-			if s.lasted(limit) {
-				s.lost, s.lostAt = s.dropped, now
-			}
-		}
+		s.dropped += max(o.Dropped-s.outcomes.Dropped, 0)
 	}
 	s.seen, s.tally = now, counts
 }

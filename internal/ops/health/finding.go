@@ -49,8 +49,8 @@ type Finding struct {
 	// Cause is "" if the code or the message says all that is known.
 	Cause    Cause
 	Evidence []Fact
-	// Remedy is the next step, in sentences.
-	Remedy string
+	// Remedy is the next step, in sentences. RedactedRemedy is to it what Redacted is to Message.
+	Remedy, RedactedRemedy string
 	// Amount orders findings of equal harm. It is the number of messages for a loss and for dead letters, and the wait
 	// in nanoseconds for a reader.
 	Amount int64
@@ -69,8 +69,12 @@ type Lease struct {
 // Alerts reports whether the finding counts for the status of its check.
 func (f *Finding) Alerts() bool { return f.Severity > Note && f.Mute == nil }
 
-// advise sets the remedy, which is written as in Entry.
-func (f *Finding) advise(remedy string) {
+// advise sets the remedy, which is written as in Entry. The pairs are further placeholders, each with its text.
+func (f *Finding) advise(remedy string, pairs ...string) {
+	if len(pairs) > 0 {
+		f.Remedy = strings.NewReplacer(append(pairs, "OBJECT", f.Object.arguments())...).Replace(remedy)
+		return
+	}
 	if before, after, named := strings.Cut(remedy, "OBJECT"); named {
 		remedy = before + f.Object.arguments() + after
 	}
@@ -102,6 +106,7 @@ type Cause string
 // The causes of ReaderBehind; see ReaderCauses.
 const (
 	OpenTransaction Cause = "open-transaction"
+	Unassigned      Cause = "unassigned"
 	NoConsumer      Cause = "no-consumer"
 	Failing         Cause = "failing"
 	Hung            Cause = "hung"
@@ -123,6 +128,10 @@ const (
 	PendingTrimmed Cause = "pending-trimmed"
 	Overflow       Cause = "overflow"
 	NoQueue        Cause = "no-queue"
-	// Rejected needs workers that fail, since an application may reject some messages on purpose.
-	Rejected Cause = "rejected"
+	Rejected       Cause = "rejected"
+	Expired        Cause = "expired"
+	DeliveryLimit  Cause = "delivery-limit"
+	Purged         Cause = "purged"
+	Deleted        Cause = "deleted"
+	ObjectDeleted  Cause = "object-deleted"
 )

@@ -13,13 +13,17 @@ import (
 type History struct {
 	// watching is set if the latest complete observations have covered all readers and counters. A backlog or a loss
 	// that is not in the history has then begun since.
-	watching   bool
+	watching bool
+	// completeAt is the time of the latest complete observations.
+	completeAt time.Time
 	conditions map[findingKey]*period
 	stalls     map[findingKey]*period
 	losses     map[findingKey]*counter
 	readers    map[readerKey]*track
 	streaks    map[Object]*streak
 	exchanges  map[Object]*droppedKeys
+	workers    map[Object]*workers
+	vanished   map[vanishedKey]*vanished
 }
 
 type findingKey struct {
@@ -61,13 +65,14 @@ func (h *History) begin(now time.Time) {
 	if h.readers == nil {
 		h.conditions, h.stalls = map[findingKey]*period{}, map[findingKey]*period{}
 		h.losses, h.readers, h.exchanges = map[findingKey]*counter{}, map[readerKey]*track{}, map[Object]*droppedKeys{}
-		h.streaks = map[Object]*streak{}
+		h.streaks, h.workers, h.vanished = map[Object]*streak{}, map[Object]*workers{}, map[vanishedKey]*vanished{}
 	}
 	stale := func(seen time.Time) bool { return now.Sub(seen).Abs() > forgetTime }
 	before := len(h.losses) + len(h.readers)
 	maps.DeleteFunc(h.losses, func(_ findingKey, c *counter) bool { return stale(c.seen) })
 	maps.DeleteFunc(h.readers, func(_ readerKey, t *track) bool { return stale(t.seen) })
 	maps.DeleteFunc(h.streaks, func(_ Object, s *streak) bool { return stale(s.seen) })
+	maps.DeleteFunc(h.workers, func(_ Object, w *workers) bool { return stale(w.seen) })
 	maps.DeleteFunc(h.exchanges, func(_ Object, d *droppedKeys) bool { return stale(d.seen) })
 	for _, periods := range [...]map[findingKey]*period{h.conditions, h.stalls} {
 		maps.DeleteFunc(periods, func(_ findingKey, p *period) bool { return stale(p.seen) })
@@ -83,7 +88,7 @@ func (h *History) end(o *Observations, now time.Time) {
 	for _, periods := range [...]map[findingKey]*period{h.conditions, h.stalls} {
 		maps.DeleteFunc(periods, func(_ findingKey, p *period) bool { return p.seen.Before(now) })
 	}
-	h.watching = true
+	h.watching, h.completeAt = true, later(h.completeAt, now)
 	for i := range o.Conditions {
 		if c := &o.Conditions[i]; c.Object.Kind == Check && (c.Object.Name == "flows" || c.Object.Name == "losses") {
 			h.watching = false

@@ -53,6 +53,10 @@ func Judge(o *Observations, h *History, rules []Rule, asked *Request, now time.T
 	for i := range o.Losses {
 		j.loss(&o.Losses[i])
 	}
+	for i := range o.Removals {
+		j.removals(&o.Removals[i])
+	}
+	j.deletions(o)
 	j.readers(o.Readers)
 	for i := range o.DeadLetters {
 		j.deadLetters(&o.DeadLetters[i])

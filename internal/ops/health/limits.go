@@ -7,6 +7,8 @@ const (
 	Interval = 15 * time.Second
 	// LossTime is how long a loss warns.
 	LossTime = time.Hour
+	// NoteTime is how long a removal from an account leaves a note.
+	NoteTime = 24 * time.Hour
 	// MaxRules bounds the rules of a vhost.
 	MaxRules = 500
 	// MaxRuleText bounds a rule's reason and each of its names, in bytes.
@@ -28,6 +30,8 @@ const (
 	maxMarks = 64
 	// maxKeys bounds the unroutable keys that are followed in one exchange.
 	maxKeys = 8
+	// maxVanished bounds the backlogs of deleted logs that the history keeps.
+	maxVanished = 1000
 	// maxNamed bounds the findings in a check's message, and the sources in a finding's evidence.
 	maxNamed = 3
 )

@@ -4,15 +4,14 @@ import "time"
 
 // counter is the history of a Loss.
 type counter struct {
-	value      int64
-	rose, seen time.Time
+	value             int64
+	began, rose, seen time.Time
 }
 
 // loss warns while a loss continues and for LossTime after it, and then leaves a note.
 func (j *judge) loss(l *Loss) {
-	rose := j.history.lastRise(l, j.now)
+	rose, _ := j.history.lastRise(l, j.now)
 	switch {
-	case j.exempt(l.Object, l.Use), l.Chosen && !j.expected(l.Object):
 	case l.Ongoing:
 		j.add(&l.Condition, extend(j.history.conditions, l.key(), 0, j.now))
 	case j.now.Sub(rose) < LossTime:
@@ -22,11 +21,12 @@ func (j *judge) loss(l *Loss) {
 	}
 }
 
-// lastRise returns when a counter last rose, or zero. The history supplies the time if the stored one is gone.
-func (h *History) lastRise(l *Loss, now time.Time) time.Time {
+// lastRise returns when a counter last rose, or zero, and since when this node has watched it. The history supplies the
+// first time if the stored one is gone.
+func (h *History) lastRise(l *Loss, now time.Time) (rose, watched time.Time) {
 	c := h.losses[l.key()]
 	if c == nil {
-		c = new(counter)
+		c = &counter{began: now}
 		if !h.watching {
 			c.value = l.Amount
 		}
@@ -41,5 +41,5 @@ func (h *History) lastRise(l *Loss, now time.Time) time.Time {
 	if !now.Before(c.seen) {
 		c.value, c.seen = l.Amount, now
 	}
-	return c.rose
+	return c.rose, c.began
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
@@ -29,12 +30,54 @@ import (
 //	visibility          they fail again at multiples of this time; with ready=1 they then wait for one step
 //	crashes             members come and go in each step, and are seen at multiples of this time
 //	client, sink        the number of the partition's owner; the group copies a sink's position
+//	forwards            expired messages have a dead-letter target
+//	exhausted           messages in each step that reach the delivery limit, without a target
+//	purge               the waiting messages are purged in the next step
+//	temporary, gone     the queue is exclusive; it has been deleted permanently
 //	batching, paused
 type flow struct {
 	reader   Reader
 	settings map[string]int64
 	waiting  []time.Time // when each waiting or held message became due
-	lost     Loss
+	removed  []Removed
+}
+
+// count adds n removals to the flow's account.
+func (f *flow) count(why removal.Reason, outcome removal.Outcome, n int64, now time.Time) {
+	if n == 0 {
+		return
+	}
+	i := slices.IndexFunc(f.removed, func(r Removed) bool { return r.Reason == why && r.Outcome == outcome })
+	if i < 0 {
+		i, f.removed = len(f.removed), append(f.removed, Removed{Count: removal.Count{Reason: why, Outcome: outcome}})
+	}
+	f.removed[i].Messages, f.removed[i].At = f.removed[i].Messages+n, now
+}
+
+// addRemovals adds the account of a queue or topic, or what a group has missed.
+func (f *flow) addRemovals(o *Observations, r *Reader) {
+	s := f.settings
+	if r.Object.Kind == Queue || r.Object.Kind == Topic {
+		x := Removals{
+			Object: r.Object, Use: r.Use, Acknowledged: r.Outcomes.Acknowledged, Counts: f.removed,
+			Connected: r.Consumers > 0, Busy: r.InFlight > 0 && r.Waiting > 0,
+		}
+		if s["maxlen"] > 0 && s["implicit"] == 0 {
+			x.Intent |= DropsHead
+		}
+		if s["temporary"] > 0 {
+			x.Intent |= Temporary
+		}
+		o.Removals = append(o.Removals, x)
+		return
+	}
+	for _, c := range f.removed {
+		if c.Reason == removal.Retention || c.Reason == removal.MaxLength && s["implicit"] > 0 {
+			l := Loss{Condition: Condition{Code: MessagesLost, Object: r.Object, Amount: c.Messages}, At: c.At}
+			l.Cause, l.Message = RulingOf(c.Reason, c.Outcome).Cause, fmt.Sprintf("%s has lost %d", r.Object.title(), c.Messages)
+			o.Losses = append(o.Losses, l)
+		}
+	}
 }
 
 // maxStuck offsets are reserved for the messages of the setting stuck.
@@ -90,6 +133,8 @@ func (f *flow) step(now time.Time) {
 		o := &r.Outcomes
 		o.Acknowledged, o.Rejected, o.Expired = o.Acknowledged+n-rejected-expired, o.Rejected+rejected, o.Expired+expired
 		o.Dropped += rejected * s["notarget"]
+		f.count(removal.Rejected, removal.Dropped, rejected*s["notarget"], now)
+		f.count(removal.DeliveryLimit, removal.Dropped, s["exhausted"], now)
 	}
 	r.Deliveries, r.Redeliveries = r.Deliveries+s["polls"]+s["again"], r.Redeliveries+s["again"]
 	if f.leasesEnd(now) {
@@ -103,16 +148,20 @@ func (f *flow) step(now time.Time) {
 		n, _ := slices.BinarySearchFunc(f.waiting, now.Add(-f.seconds(name)), time.Time.Compare)
 		return int64(n) * min(s[name], 1)
 	}
-	lose := func(n int64, cause Cause) {
+	lose := func(n int64, why removal.Reason, outcome removal.Outcome) {
 		remove(n)
-		if n > 0 {
-			f.lost.Amount, f.lost.At, f.lost.Cause = f.lost.Amount+n, now, cause
-		}
+		f.count(why, outcome, n, now)
+	}
+	ofExpired := removal.Dropped
+	if s["forwards"] > 0 {
+		ofExpired = removal.DeadLettered
 	}
 	r.Outcomes.Expired += older("ttl")
-	remove(older("ttl"))
-	lose(older("retention"), Retention)
-	lose(max(int64(len(f.waiting))-s["maxlen"], 0)*min(s["maxlen"], 1), Overflow)
+	lose(older("ttl"), removal.Expired, ofExpired)
+	lose(older("retention"), removal.Retention, removal.NoOutcome)
+	lose(max(int64(len(f.waiting))-s["maxlen"], 0)*min(s["maxlen"], 1), removal.MaxLength, removal.Dropped)
+	lose(int64(len(f.waiting))*s["purge"], removal.Purged, removal.NoOutcome)
+	s["purge"] = 0
 	r.Use = Use{
 		Discards: r.Object.Kind == Topic || s["ttl"]+s["maxlen"] > 0 && r.Object.Kind == Queue, Consumed: r.Progress+s["consumers"] > 0,
 		Paused: s["paused"] > 0,
@@ -121,6 +170,11 @@ func (f *flow) step(now time.Time) {
 
 func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	r, s := f.reader, f.settings
+	if s["gone"] > 0 {
+		return
+	}
+	r.Log = 1
+	o.Logs[r.Log] = true
 	r.Consumers, r.Batching, r.PendingFor = s["consumers"], f.seconds("batching"), f.seconds("pending")
 	r.InFlight = min(s["prefetch"]*r.Consumers, int64(len(f.waiting)))
 	r.Waiting, r.Passed = int64(len(f.waiting))-r.InFlight, r.Passed+r.InFlight
@@ -145,6 +199,7 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	}
 	if s["client"] > 0 {
 		r.Client = fmt.Sprint("member-", s["client"])
+		r.Member = r.Client
 	}
 	if s["sink"] > 0 {
 		r.Sink = "archive"
@@ -167,10 +222,5 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	}
 	f.addLeased(&r, now)
 	o.Readers = append(o.Readers, r)
-	if f.lost.Amount > 0 {
-		l := f.lost
-		l.Code, l.Object, l.Use, l.Chosen = MessagesLost, r.Object, r.Use, l.Cause == Overflow && s["implicit"] == 0
-		l.Message = fmt.Sprintf("%s has lost %d", r.Object.title(), l.Amount)
-		o.Losses = append(o.Losses, l)
-	}
+	f.addRemovals(o, &r)
 }

@@ -1,6 +1,11 @@
 package health
 
-import "time"
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
+)
 
 // Observations are the facts of one moment.
 type Observations struct {
@@ -14,6 +19,10 @@ type Observations struct {
 	Readers     []Reader
 	DeadLetters []DeadLetters
 	Unroutable  []Unroutable
+	Removals    []Removals
+	Deletions   []Deletion
+	// Logs has the queues and topics that exist, and the queues in the trash. It is nil unless all were looked at.
+	Logs map[record.TopicID]bool
 }
 
 // Use says whether anybody is expected to read an object. With the zero value, somebody is.
@@ -69,8 +78,31 @@ type Loss struct {
 	At time.Time
 	// Ongoing is set while the loss continues, or while its source keeps it open, as a query does until RESUME.
 	Ongoing bool
-	// Chosen is set if the application has asked for the removals, as with an explicit drop-head.
-	Chosen bool
+}
+
+// Removals is the account of a queue, of a topic's workers or of a share group. Rulings says what its counts mean.
+type Removals struct {
+	Object       Object
+	Use          Use
+	Intent       Intent
+	Acknowledged int64
+	// Counts may repeat a reason, as for several partitions.
+	Counts []Removed
+	// Connected is set if there are workers. Busy is set if they hold unacknowledged messages while others wait.
+	Connected, Busy bool
+}
+
+// Removed is one count of an account. At is as in Loss.
+type Removed struct {
+	removal.Count
+	At time.Time
+}
+
+// Deletion is an object that was deleted while it held messages.
+type Deletion struct {
+	Object   Object
+	Messages int64
+	At       time.Time
 }
 
 // Reader is a queue's consumers, a group, a sink or a query in one partition.
@@ -80,6 +112,10 @@ type Reader struct {
 	Topic     string
 	Partition int32
 	Use       Use
+	// Log is the id of the queue or topic, or 0 if its deletion is no loss of this reader.
+	Log record.TopicID
+	// Subscription names one consumer of an AMQP stream. Each has a position of its own.
+	Subscription string
 
 	// Waiting counts the messages that are due and undelivered, or for a log the offsets that the reader has yet to
 	// commit. It omits delayed messages and parked dead letters, and is 0 if only markers and deleted records remain.
@@ -127,6 +163,8 @@ type Reader struct {
 	EmptyGeneration int32
 	// Client names the consumer that owns the partition or holds the oldest message, if that is known.
 	Client string
+	// Member is the id of the consumer group's member that owns the partition. Several members can have one Client.
+	Member string
 
 	// Blocked is set if the reader waits at the last stable offset. Transaction is the transactional id that holds it.
 	Blocked     bool

@@ -16,6 +16,8 @@ type backlog struct {
 	cause  Cause
 	// poison is set if the cause is Failing, and the queue has counted that message's failures.
 	poison *retry
+	// awaitsTurn is set if the partition's owner is working through a backlog in another partition.
+	awaitsTurn bool
 }
 
 // totals are the figures of all of a reader's partitions.
@@ -56,6 +58,7 @@ func (j *judge) readers(all []Reader) {
 func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 	o := parts[0].Object
 	hasCommits := slices.ContainsFunc(parts, func(r Reader) bool { return !r.NoCommit })
+	var working []string // the members that have recently committed within a backlog
 	for _, r := range parts {
 		sum.waiting, sum.inFlight = sum.waiting+r.Waiting, sum.inFlight+r.InFlight
 		if r.NoCommit && r.Waiting > 0 {
@@ -77,6 +80,12 @@ func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 		if b, is := j.backlog(&r, t, limit); is {
 			behind = append(behind, b)
 		}
+		if r.Commits && r.Sink == "" && t.hasMoved() && j.now.Sub(t.moved) < limit/2 && t.age >= limit/2 {
+			working = append(working, r.Member)
+		}
+	}
+	for i := range behind {
+		behind[i].awaitsTurn = slices.Contains(working, behind[i].reader.Member)
 	}
 	return behind, sum
 }
@@ -95,9 +104,9 @@ func (j *judge) backlog(r *Reader, t *track, limit time.Duration) (backlog, bool
 		needed /= 2
 	}
 	if x := t.poison(r, needed); x != nil && rankOf(Failing) <= rankOf(cause) {
-		return backlog{*r, t, max(waited, j.now.Sub(x.first)), Failing, x}, true
+		return backlog{reader: *r, track: t, waited: max(waited, j.now.Sub(x.first)), cause: Failing, poison: x}, true
 	}
-	return backlog{*r, t, waited, cause, nil}, is
+	return backlog{reader: *r, track: t, waited: waited, cause: cause}, is
 }
 
 // waited returns backlog.waited, and whether the reader is behind. A Kafka group's standstill does not count by itself,
@@ -140,12 +149,17 @@ func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 }
 
 // worstOf returns the partition that decides a reader's cause. While the reader works through one backlog, another
-// may wait for its turn for one limit.
+// may wait for its turn for one limit. If it waits longer for the same consumer, that consumer is slow and not hung.
 func worstOf(behind []backlog, limit time.Duration, now time.Time) *backlog {
 	if slices.ContainsFunc(behind, func(b backlog) bool { return b.track.hasMoved() }) {
 		behind = slices.DeleteFunc(behind, func(b backlog) bool {
 			return b.cause == Hung && b.reader.PendingFor == 0 && !b.track.hasMoved() && now.Sub(b.track.began) < limit
 		})
+	}
+	for i := range behind {
+		if b := &behind[i]; b.cause == Hung && b.awaitsTurn {
+			b.cause = TooSlow
+		}
 	}
 	worst := &behind[0]
 	for i := range behind {
@@ -174,7 +188,10 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 	case b.cause == Failing:
 		f.advise(poisonRemedy)
 	case b.standsAtCommit() && b.cause == Hung:
-		f.advise(recordRemedy)
+		r, group := &b.reader, shellWord(o.Name)
+		f.advise(recordRemedy, "GROUP", group)
+		f.RedactedRemedy = f.Remedy
+		f.advise(recordRemedy, "GROUP", group, "TOPIC", shellWord(r.Topic), "PARTITION", fmt.Sprint(r.Partition), "OFFSET", fmt.Sprint(r.Passed))
 	case b.cause == Hung && o.Stream != "" && b.reader.PendingFor > 0:
 		f.advise(pendingRemedy)
 	}
@@ -248,6 +265,9 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 		add("reassigned to", r.Client, "")
 	} else {
 		add("client", r.Client, "")
+	}
+	if r.Subscription != "" {
+		facts = append(facts, Fact{Name: "client", Value: r.Subscription, Connection: true})
 	}
 	add("position of connector", r.Sink, "")
 	add("transactional id", r.Transaction, r.Topic)

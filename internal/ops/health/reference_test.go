@@ -37,6 +37,17 @@ func TestReference(t *testing.T) {
 		fmt.Fprintf(&causes, "| `%s` | %s |\n", c.Cause, c.Meaning)
 	}
 	script.Section(t, page, "causes", "\n| cause | evidence |\n|---|---|\n"+causes.String()+"\n")
+
+	var rulings strings.Builder
+	for _, r := range health.Rulings {
+		finding := ""
+		if r.Code != "" {
+			finding = strings.TrimSuffix(fmt.Sprintf("`%s`, `%s`", r.Code, r.Cause), ", ``")
+		}
+		fmt.Fprintf(&rulings, "| %s | %s | %s |\n", r.What, r.Verdict, finding)
+	}
+	script.Section(t, "../../../docs/reference/health-losses.md", "verdicts",
+		"\n| messages | verdict | code, cause |\n|---|---|---|\n"+rulings.String()+"\n")
 }
 
 // TestCodesStay guards the names that stored rules, scripts and alerts use.

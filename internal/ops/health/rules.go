@@ -141,3 +141,9 @@ func (s ruleSet) limit(o Object) time.Duration {
 	}
 	return defaultLimit
 }
+
+// Expects returns a function that reports whether an object has an expectation.
+func Expects(rules []Rule) func(Object) bool {
+	s := newRuleSet(rules, time.Time{}) // no expectation is temporary
+	return func(o Object) bool { return s.expectation(o) != nil }
+}

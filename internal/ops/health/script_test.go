@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
@@ -133,6 +134,7 @@ func (w *world) observe() *Observations {
 		Losses:      slices.Clone(w.fixed.Losses),
 		DeadLetters: w.fixed.DeadLetters,
 		Unroutable:  w.fixed.Unroutable,
+		Logs:        map[record.TopicID]bool{},
 	}
 	for _, f := range w.flows {
 		f.observe(o, w.history, w.now)

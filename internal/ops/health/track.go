@@ -3,15 +3,18 @@ package health
 import (
 	"slices"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 type readerKey struct {
-	object    Object
-	topic     string
-	partition int32
+	object       Object
+	topic        string
+	partition    int32
+	subscription string
 }
 
-func (r *Reader) key() readerKey { return readerKey{r.Object, r.Topic, r.Partition} }
+func (r *Reader) key() readerKey { return readerKey{r.Object, r.Topic, r.Partition, r.Subscription} }
 
 // track is the history of one reader's backlog in one partition. It ends with the backlog.
 type track struct {
@@ -20,6 +23,8 @@ type track struct {
 	began, seen, moved, polled time.Time
 	// These fields are from the latest observation.
 	progress, deliveries, consumers, waiting int64
+	inFlight                                 int64
+	log                                      record.TopicID
 	age                                      time.Duration
 	// older and newer are earlier ages, half a window apart. The trend is measured from older.
 	older, newer sample
@@ -105,7 +110,7 @@ func newTrack(r *Reader, now time.Time) *track {
 
 func (t *track) observe(r *Reader, now time.Time) {
 	t.seen, t.progress, t.deliveries, t.consumers, t.polled = now, r.Progress, r.Deliveries, r.Consumers, later(t.polled, r.LastSeen)
-	t.waiting, t.emptyGeneration = r.Waiting, r.EmptyGeneration
+	t.waiting, t.inFlight, t.log, t.emptyGeneration = r.Waiting, r.InFlight, r.Log, r.EmptyGeneration
 	t.mark(r.Passed, r.Passed+r.Waiting, now)
 	t.watchLease(r, now)
 	t.watchLoop(r, now)

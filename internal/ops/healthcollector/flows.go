@@ -11,21 +11,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 func observeFlows(ctx context.Context, c *round) (string, error) {
 	hasExchange, hasQuery := c.unroutable(), c.queryReaders()
-	err := c.queueFlows(ctx)
+	hasGroup := c.unassignedPartitions()
+	err := cmp.Or(c.queueFlows(ctx), c.removals(), c.addDeletions(ctx))
 	hasSink, failed := c.sinkReaders(ctx)
 	if err = cmp.Or(err, failed); err != nil {
 		return "", fmt.Errorf("the flows are unknown: %w", err)
 	}
-	if c.Name != "" && !hasExchange && !hasQuery && !hasSink && !c.exists() {
-		return "", notFoundf("there is no queue, topic, exchange, query or connector %q", c.Name)
+	if c.Name != "" && !hasExchange && !hasQuery && !hasSink && !hasGroup && len(c.Deletions) == 0 && !c.exists() {
+		return "", notFoundf("there is no queue, topic, exchange, group, query or connector %q", c.Name)
 	}
 	return "queues, sinks and queries keep up", nil
 }
@@ -44,6 +43,10 @@ func (c *round) queueFlows(ctx context.Context) error {
 		parked[targets[i].queue] = targets[i].Failed + targets[i].Unread
 	}
 	if err := c.renewTopics(ctx, all); err != nil {
+		return err
+	}
+	streams, err := c.streamReaders(ctx)
+	if err != nil {
 		return err
 	}
 	retrying, leased := c.retrying(), c.findLeases(ctx, all)
@@ -69,9 +72,11 @@ func (c *round) queueFlows(ctx context.Context) error {
 			}
 			c.Readers = append(c.Readers, r)
 		}
-		if q.object.Kind == health.Queue {
-			c.queueLosses(ctx, q)
-		}
+		c.Readers = append(c.Readers, streams[q.object]...)
+		delete(streams, q.object)
+	}
+	for _, readers := range streams {
+		c.Readers = append(c.Readers, readers...)
 	}
 	return nil
 }
@@ -102,7 +107,8 @@ func (c *round) addWithheld(r *health.Reader, q *queues.Queue) {
 
 func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked int64) health.Reader {
 	r := health.Reader{
-		Object: q.object, Use: q.use, Consumers: p.stats.Consumers, Deliveries: p.stats.Delivered, LastSeen: p.queue.Usage().Polled,
+		Object: q.object, Use: q.use, Log: watchedLog(p.queue.Partition()),
+		Consumers: p.stats.Consumers, Deliveries: p.stats.Delivered, LastSeen: p.queue.Usage().Polled,
 		Passed: p.account.Received - p.account.Held + p.stats.Unacked, Progress: ops.Settled(p.account),
 		Outcomes: health.Outcomes{
 			Acknowledged: p.account.Acknowledged, Expired: p.account.Removed.Of(removal.Expired),
@@ -131,29 +137,11 @@ func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked in
 	return r
 }
 
-// queueLosses adds what SQS retention and the max length have removed from a declared queue.
-func (c *round) queueLosses(ctx context.Context, q *consumed) {
-	p := &q.parts[0]
-	add := func(n int64, cause health.Cause, at record.LogTime, how string) *health.Loss {
-		l := c.addLoss(health.MessagesLost, q.object, n, "queue %q in vhost %q has lost %d (%s)", q.object.Name, q.object.Vhost, n, how)
-		l.Cause, l.Use, l.At = cause, q.use, ops.TimeOf(at)
-		return l
-	}
-	if n := p.account.Removed.Of(removal.Retention); n > 0 {
-		add(n, health.Retention, lastRemoval(p.account, removal.Retention, removal.NoOutcome), "deleted by retention before acknowledgement")
-	}
-	if n := dropped(p.account, removal.MaxLength); n > 0 {
-		l := add(n, health.Overflow, lastRemoval(p.account, removal.MaxLength, removal.Dropped), "dropped at its max length")
-		l.Chosen = ops.AsksForDropHead(ctx, c.broker, p.queue)
-	}
-}
-
 func exchangeObject(vhost, name string) health.Object {
 	return health.Object{Kind: health.Exchange, Vhost: vhost, Name: cmp.Or(name, access.DefaultExchange)}
 }
 
-// unroutable adds the exchanges that have dropped messages, and reports whether the request selects any exchange. The
-// drops of SNS topics belong to the check losses.
+// unroutable adds the exchanges that have dropped messages, and reports whether the request selects any exchange.
 func (c *round) unroutable() (found bool) {
 	meta := c.broker.Metadata
 	for vhost := range meta.Tenants() {
@@ -164,13 +152,14 @@ func (c *round) unroutable() (found bool) {
 			}
 			found = true
 			counts := meta.Unroutable(vhost, x.Name)
-			if counts.Messages[unroutable.Dropped] == 0 || c.broker.SNS.Topic(vhost, x.Name) != nil {
+			dropped := health.Unrouted(&counts, health.KeyUnroutable)
+			if dropped == 0 {
 				continue
 			}
 			u := health.Unroutable{
 				Object:  o,
 				Direct:  x.Name == "" || x.Type == "direct",
-				Dropped: counts.Messages[unroutable.Dropped],
+				Dropped: dropped,
 				Key:     counts.Key,
 				At:      time.UnixMilli(counts.Time),
 			}
@@ -179,6 +168,8 @@ func (c *round) unroutable() (found bool) {
 				router.Inside()
 				routes, err := router.Route([]byte(x.Name), []byte(u.Key), nil)
 				u.Routable = err == nil && len(routes.Queues) > 0
+			} else if x.Type == "fanout" { // a subscription without a queue belongs to the check losses
+				u.Routable = meta.CountBindings(x) > 0
 			}
 			c.Unroutable = append(c.Unroutable, u)
 		}

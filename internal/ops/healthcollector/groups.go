@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
@@ -12,16 +13,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
-// measureGroups returns the groups that the request selects. It fails while a shard is silent.
+// measureGroups returns all groups. It fails while a shard is silent.
 func (c *round) measureGroups(ctx context.Context) ([]ops.Group, error) {
 	if err := c.silent().Err(); err != nil {
 		return nil, err
 	}
-	groups, err := c.node.Meter().Groups(ctx, c.broker, nil)
-	return slices.DeleteFunc(groups, func(g ops.Group) bool { return !c.selects(g.Name) }), err
+	return c.node.Meter().Groups(ctx, c.broker, nil)
+}
+
+// groups returns the groups that the request selects.
+func (c *round) groups() ([]ops.Group, error) {
+	all, err := c.allGroups()
+	if c.Name == "" {
+		return all, err
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(g ops.Group) bool { return g.Name != c.Name }), err
 }
 
 func groupObject(id ops.GroupID) health.Object {
@@ -48,6 +56,9 @@ func observeLag(ctx context.Context, c *round) (string, error) {
 			written = c.sinkPartitions(ctx, x)
 		}
 		for j := range g.Positions {
+			if g.Positions[j].Unassigned() { // see unassignedPartitions
+				continue
+			}
 			r := c.groupReader(g, &g.Positions[j])
 			if p, isSink := written[g.Positions[j].Log]; isSink {
 				r.Sink = sinks[g.Name].Name()
@@ -67,7 +78,7 @@ func observeLag(ctx context.Context, c *round) (string, error) {
 
 func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 	r := health.Reader{
-		Object: groupObject(g.GroupID), Topic: p.Topic, Partition: p.Number, Client: p.Member,
+		Object: groupObject(g.GroupID), Topic: p.Topic, Partition: p.Number, Log: watchedLog(p.Log), Client: p.Member, Member: p.MemberID,
 		Waiting: p.Lag, Passed: max(p.At, p.Start), Progress: p.Committed(), NoCommit: p.NoCommit, Found: p.Found(),
 	}
 	switch {
@@ -115,7 +126,8 @@ func (c *round) groupLosses(g *ops.Group) {
 		c.Delays = append(c.Delays, health.Delay{Condition: x, For: g.PendingFor})
 	}
 	if g.Missed > 0 {
-		l := c.addMissed(g, g.Missed)
+		l := c.addLoss(health.MessagesLost, o, g.Missed, "%q has missed %d (%s)", g.GroupID, g.Missed, g.MissedReason())
+		l.Cause = health.Retention
 		for i := range g.Positions {
 			if p := &g.Positions[i]; p.Missed > 0 {
 				l.Ongoing = l.Ongoing || p.BelowStart
@@ -133,34 +145,30 @@ func (c *round) groupLosses(g *ops.Group) {
 	}
 }
 
-func (c *round) addMissed(g *ops.Group, n int64) *health.Loss {
-	l := c.addLoss(health.MessagesLost, groupObject(g.GroupID), n, "%q has missed %d (%s)", g.GroupID, n, g.MissedReason())
-	l.Cause = health.Retention
-	return l
-}
-
-// shareLosses is groupLosses for a share group.
-func (c *round) shareLosses(ctx context.Context, g *ops.Group) error {
-	var parts []*shard.Partition
-	for i := range g.Positions {
-		parts = append(parts, g.Positions[i].Log)
-	}
-	all, err := c.accounts(ctx, parts, shard.WithHistory)
-	if err != nil {
-		return err
-	}
-	var sum removal.Account
-	var missedAt record.LogTime
-	for _, partition := range all {
-		if i := slices.IndexFunc(partition.Shares, func(s shard.ShareAccount) bool { return s.Group == g.Name }); i >= 0 {
-			a := &partition.Shares[i].Account
-			sum.Add(a)
-			missedAt = max(missedAt, lastRemoval(a, removal.Retention, removal.NoOutcome))
+// unassignedPartitions adds the groups that assign their own partitions, and leave records in added ones. It reports
+// whether the request selects any group. If the groups are unknown, the check lag says so.
+func (c *round) unassignedPartitions() (found bool) {
+	groups, _ := c.groups()
+	for i := range groups {
+		g := &groups[i]
+		var oldest *ops.Position
+		var waiting int64
+		for j := range g.Positions {
+			if p := &g.Positions[j]; p.Unassigned() && p.Behind > 0 {
+				waiting += p.Lag
+				if oldest == nil || p.Behind > oldest.Behind {
+					oldest = p
+				}
+			}
 		}
+		if oldest == nil || c.sinksByGroup()[g.Name] != nil { // a sink has findings of its own
+			continue
+		}
+		x := condition(health.ReaderBehind, groupObject(g.GroupID), "%q is %s behind (lag %d) in added partitions, where it has never committed",
+			g.GroupID, oldest.Behind.Round(time.Second), waiting)
+		x.Cause, x.Check, x.Amount = health.Unassigned, "flows", int64(oldest.Behind)
+		x.Evidence = []health.Fact{{Name: "partition", Value: oldest.Name(), Topic: oldest.Topic}}
+		c.Delays = append(c.Delays, health.Delay{Condition: x, For: oldest.Behind})
 	}
-	if n := sum.Removed.Of(removal.Retention); n > 0 {
-		c.addMissed(g, n).At = ops.TimeOf(missedAt)
-	}
-	c.addUndeliverable(groupObject(g.GroupID), fmt.Sprintf("share group %q", g.Name), &sum)
-	return nil
+	return len(groups) > 0
 }

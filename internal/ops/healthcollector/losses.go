@@ -15,20 +15,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/state/intent"
-	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 func observeLosses(ctx context.Context, c *round) (string, error) {
 	groups, err := c.groups()
 	before := len(c.Losses)
 	if err == nil {
-		err = cmp.Or(c.kinesisLosses(ctx), c.workerLosses(), c.multiLosses(ctx))
+		err = cmp.Or(c.kinesisLosses(ctx), c.removals(), c.multiLosses(ctx))
 	}
 	for i := 0; i < len(groups) && err == nil; i++ {
 		if g := &groups[i]; g.Kind == ops.Share {
-			err = c.shareLosses(ctx, g)
+			err = c.shareRemovals(ctx, g)
 		} else {
 			c.groupLosses(g)
 		}
@@ -58,68 +56,6 @@ func (c *round) kinesisLosses(ctx context.Context) error {
 	return err
 }
 
-// workerLosses adds the dead letters that queues have dropped, and what retention and trims have taken from the workers
-// of topics.
-func (c *round) workerLosses() error {
-	all, err := c.selectedQueues()
-	for i := range all {
-		q := &all[i]
-		var dropped removal.Account
-		for _, p := range q.parts {
-			if p.account.UndeliverableAt != 0 {
-				dropped.Add(p.account)
-			}
-		}
-		if dropped.UndeliverableAt != 0 {
-			c.addUndeliverable(q.object, fmt.Sprintf("%q in vhost %q", q.object.Name, q.object.Vhost), &dropped)
-		}
-		if q.object.Kind != health.Topic {
-			continue
-		}
-		if n, at := missedByWorkers(q.parts); n > 0 {
-			advice := ""
-			if !slices.ContainsFunc(q.parts, func(p part) bool { return p.stats.Consumers+p.stats.Unacked > 0 }) {
-				advice = "; none is connected"
-			}
-			l := c.addLoss(health.MessagesLost, q.object, n,
-				"the workers of topic %q in vhost %q have missed %d (deleted before acknowledgement%s)", q.object.Name, q.object.Vhost, n, advice)
-			l.Cause, l.Use, l.At = health.Retention, q.use, ops.TimeOf(at)
-		}
-	}
-	return err
-}
-
-func (c *round) addUndeliverable(o health.Object, source string, a *removal.Account) {
-	if n := a.Removed.With(removal.Undeliverable); n > 0 {
-		c.addLoss(health.DeadLettersDropped, o, n, "%s has dropped %d (dead letters without a target)",
-			source, n).At = ops.TimeOf(a.UndeliverableAt)
-	}
-}
-
-// missedByWorkers returns how many messages retention and trims have taken from a topic's workers, and when they last did.
-func missedByWorkers(parts []part) (n int64, at record.LogTime) {
-	for i := range parts {
-		p := &parts[i]
-		n, at = n+p.account.Removed.Of(removal.Retention), max(at, lastRemoval(p.account, removal.Retention, removal.NoOutcome))
-		for _, r := range p.account.History.Ranges {
-			if p.trimmed(r) {
-				n, at = n+r.Len(), max(at, r.Until)
-			}
-		}
-	}
-	return n, at
-}
-
-// trimmed reports whether a trim of the log has removed a range of its queue. The queue has the same reason for messages
-// that an operator has deleted from it one by one, but then the log still had them.
-func (p *part) trimmed(r removal.Range) bool {
-	if r.Reason != removal.Deleted || p.log == nil {
-		return false
-	}
-	cut, found := p.log.History.Find(r.Last)
-	return found && cut.Reason == removal.Request && cut.Since <= r.Until
-}
-
 // subscriptionLosses adds the losses of SNS topics, and reports whether the request selects any such topic.
 func (c *round) subscriptionLosses() (found bool) {
 	for vhost := range c.broker.Metadata.Tenants() {
@@ -135,7 +71,8 @@ func (c *round) subscriptionLosses() (found bool) {
 // selects the topics that it subscribes to.
 func (c *round) topicLosses(vhost string, t *sns.Topic) {
 	counts := c.broker.Metadata.Unroutable(vhost, t.Name)
-	n := counts.Messages[unroutable.Undelivered] + counts.Messages[unroutable.Dropped] // AMQP counts as dropped what reaches no queue at all
+	undelivered := health.Unrouted(&counts, health.MessagesLost)
+	n := undelivered + health.Unrouted(&counts, health.KeyUnroutable) // AMQP counts as dropped what reaches no queue at all
 	if n == 0 && counts.OvertakenAt == 0 {
 		return
 	}
@@ -161,7 +98,7 @@ func (c *round) topicLosses(vhost string, t *sns.Topic) {
 		}
 	}
 	if !dropping && counts.UndeliveredAt != 0 {
-		add(counts.Messages[unroutable.Undelivered], "while a subscription had no queue").At = time.UnixMilli(counts.UndeliveredAt)
+		add(undelivered, "while a subscription had no queue").At = time.UnixMilli(counts.UndeliveredAt)
 	}
 }
 

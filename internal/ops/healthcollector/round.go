@@ -75,26 +75,29 @@ type round struct {
 	counted, counts letterCounts
 
 	// These functions ask the shards once for all checks, which must not change the results.
-	silent  func() ops.Silent
-	groups  func() ([]ops.Group, error)
-	links   func() ([]ops.LinkStatus, error)
-	queries func() []sql.TenantQuery
-	queues  func() (*queueSurvey, error)
-	targets func() ([]target, error)
-	sources func() map[*queues.Queue][]*queues.Queue // of dead letters, by their target
+	silent    func() ops.Silent
+	allGroups func() ([]ops.Group, error)
+	links     func() ([]ops.LinkStatus, error)
+	queries   func() []sql.TenantQuery
+	queues    func() (*queueSurvey, error)
+	targets   func() ([]target, error)
+	sources   func() map[*queues.Queue][]*queues.Queue // of dead letters, by their target
 
 	transactions func() map[int64]string
+	// removals adds the accounts once, since their findings belong to two checks.
+	removals func() error
 }
 
 func newRound(ctx context.Context, n ops.Node, asked *Request) *round {
 	c := &round{Request: asked, node: n, broker: n.Broker(), self: health.NodeObject(n.Broker().NodeID()), counts: letterCounts{}}
 	c.silent = sync.OnceValue(func() ops.Silent { return ops.FindSilent(ctx, c.broker) })
-	c.groups = sync.OnceValues(func() ([]ops.Group, error) { return c.measureGroups(ctx) })
+	c.allGroups = sync.OnceValues(func() ([]ops.Group, error) { return c.measureGroups(ctx) })
 	c.queries = sync.OnceValue(func() []sql.TenantQuery { return n.SQL().PersistentQueries(ctx) })
 	c.queues = sync.OnceValues(func() (*queueSurvey, error) { return c.surveyQueues(ctx) })
 	c.targets = sync.OnceValues(func() ([]target, error) { return c.surveyTargets(ctx) })
 	c.sources = sync.OnceValue(func() map[*queues.Queue][]*queues.Queue { return ops.DeadLetterQueues(ctx, c.broker) })
 	c.transactions = sync.OnceValue(func() map[int64]string { return c.nameTransactions(ctx) })
+	c.removals = sync.OnceValue(func() error { return c.addRemovals(ctx) })
 	c.links = sync.OnceValues(func() ([]ops.LinkStatus, error) {
 		ctx, cancel := c.broker.WithTimeout(ctx, ops.RefreshTimeout)
 		defer cancel()

@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/ops/topics"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
@@ -120,7 +119,7 @@ func (c *round) accountsWithLosses(ctx context.Context, logs []*shard.Partition)
 	var again []*shard.Partition
 	var places []int
 	for i, a := range all {
-		if q := a.Queue; q != nil && (a.Log != nil && len(q.Removed) > 0 || q.Removed.Of(removal.Retention)+dropped(q, removal.MaxLength) > 0) {
+		if q := a.Queue; q != nil && (a.Log != nil && len(q.Removed) > 0 || slices.ContainsFunc(q.Removed, reported)) {
 			again, places = append(again, logs[i]), append(places, i)
 		}
 	}
@@ -164,16 +163,6 @@ func dropped(a *removal.Account, why removal.Reason) int64 {
 		}
 	}
 	return 0
-}
-
-// lastRemoval returns the time of the latest such removal in an account's history, or 0.
-func lastRemoval(a *removal.Account, why removal.Reason, outcome removal.Outcome) (at record.LogTime) {
-	for _, r := range a.History.Ranges {
-		if r.Reason == why && r.Outcome == outcome {
-			at = max(at, r.Until)
-		}
-	}
-	return at
 }
 
 // workersExpected reports whether workers have acknowledged messages of a topic since its last purge. There is no group

@@ -40,8 +40,12 @@ type Partition struct {
 
 // Topic holds the facts about a group in one topic.
 type Topic struct {
-	// Kept is the result of KeepsTopics.
+	// Kept is set if the group answers for whole topics, even for partitions that no member owns at the moment.
+	// That is so if consumers have subscribed through it, and they have left or are rebalancing.
 	Kept bool
+	// SelfAssigned is set if only tools, or clients that assign their own partitions, have used the group. It is
+	// Tracked once it has committed in all partitions.
+	SelfAssigned bool
 	// Committed is set if the group has committed in some partition.
 	Committed bool
 	// Tracked is set if the server has seen consumers come to the topic. It then had the given number of
@@ -50,12 +54,9 @@ type Topic struct {
 	Partitions    int32
 }
 
-// KeepsTopics reports whether a group answers for whole topics, even for partitions that no member owns at
-// the moment. That is so if consumers have subscribed through it, and they have left or are rebalancing. A
-// group that only tools or self-assigned clients have used has no protocol type. The arguments are as in
-// Kafka's DescribeGroups.
-func KeepsTopics(protocolType, state string) bool {
-	return protocolType == "consumer" && state != "Stable"
+// SetGroup sets Kept and SelfAssigned. The arguments are as in Kafka's DescribeGroups.
+func (t *Topic) SetGroup(protocolType, state string) {
+	t.Kept, t.SelfAssigned = protocolType == "consumer" && state != "Stable", protocolType == ""
 }
 
 // Progress is how far a group has come in a partition.
@@ -75,17 +76,22 @@ type Progress struct {
 }
 
 // Read reports whether the partition belongs to the group's lag: the group has committed in it, a
-// member owns it, or the next member will. It does not use Start and End.
+// member owns it, the next member will, or it is Unassigned. It does not use Start and End.
 func (p Partition) Read() bool {
 	awaited := p.Topic.Kept && (p.Topic.Committed || p.Topic.Tracked) && !p.Topic.Left
-	return p.Committed >= 0 || (p.Assigned || awaited) && !fault.On(fault.UncommittedPartitionHidden)
+	return p.Committed >= 0 || (p.Assigned || awaited || p.Unassigned()) && !fault.On(fault.UncommittedPartitionHidden)
 }
+
+// Unassigned reports whether a group that assigns its own partitions has read the whole topic, and has not committed
+// in this partition, which was added since.
+func (p Partition) Unassigned() bool { return p.Topic.SelfAssigned && p.Committed < 0 && p.added() }
+
+func (p Partition) added() bool { return p.Topic.Tracked && p.Number >= p.Topic.Partitions }
 
 // Progress computes the group's progress.
 func (p Partition) Progress() Progress {
 	next, from, removedEnd := max(p.Committed, p.Start), p.Committed, p.Start-p.Gaps
-	added := p.Topic.Tracked && p.Number >= p.Topic.Partitions
-	if from < 0 && (p.Tracked || added) {
+	if from < 0 && (p.Tracked || p.added()) {
 		from = p.CountedTo
 	}
 	at := Progress{Next: next, Lag: max(p.End-next, 0), Missed: p.Counted}

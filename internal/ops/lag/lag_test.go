@@ -5,6 +5,7 @@ import "testing"
 func TestProgress(t *testing.T) {
 	stopped := Topic{Kept: true, Committed: true, Tracked: true, Partitions: 1}
 	moved := Topic{Kept: true, Committed: true, Tracked: true, Left: true, Partitions: 1}
+	byHand := Topic{SelfAssigned: true, Committed: true, Tracked: true, Partitions: 2}
 	for name, c := range map[string]struct {
 		p    Partition
 		read bool
@@ -39,6 +40,8 @@ func TestProgress(t *testing.T) {
 		"records before a marker":   {Partition{Committed: 90, Start: 100, Gaps: 1, End: 100}, true, Progress{Next: 100, Missed: 9, BelowStart: true}},
 		"never committed":           {Partition{Committed: NoCommit, Topic: Topic{Kept: true, Tracked: true, Partitions: 1}, Start: 30, End: 100}, true, Progress{Next: 30, Lag: 70}},
 		"added while stopped":       {Partition{Committed: NoCommit, Number: 1, Topic: stopped, Start: 30, End: 30}, true, Progress{Next: 30, Missed: 30, BelowStart: true}},
+		"added, never assigned":     {Partition{Committed: NoCommit, Number: 2, Topic: byHand, End: 30}, true, Progress{Lag: 30}},
+		"left to another group":     {Partition{Committed: NoCommit, Number: 1, Topic: byHand, End: 30}, false, Progress{Lag: 30}},
 		"moved away":                {Partition{Committed: 10, Topic: moved, Start: 30, End: 30}, true, Progress{Next: 30}},
 		"moved away without commit": {Partition{Committed: NoCommit, Topic: moved}, false, Progress{}},
 		"moved back":                {Partition{Committed: 10, Topic: moved, Assigned: true, Start: 30, End: 30}, true, Progress{Next: 30, Missed: 20, BelowStart: true}},

@@ -228,3 +228,13 @@ func (all attributeUpdates) update() (*update, error) {
 	}
 	return u, nil
 }
+
+// onlyDeletes reports whether there are actions, and all are DELETE.
+func (all attributeUpdates) onlyDeletes() bool {
+	for _, x := range all {
+		if x.Action != "DELETE" {
+			return false
+		}
+	}
+	return len(all) > 0
+}

@@ -148,5 +148,10 @@ func (r *request) updateItem(in *updateItemInput) (*writeOutput, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.write(t, &in.writeInput, in.Key, u, func(old row) (row, error) { return u.apply(in.Key, old) })
+	return r.write(t, &in.writeInput, in.Key, u, func(old row) (row, error) {
+		if old == nil && in.AttributeUpdates.onlyDeletes() { // unlike REMOVE in an expression, it creates no item
+			return nil, nil
+		}
+		return u.apply(in.Key, old)
+	})
 }

@@ -88,3 +88,14 @@ func TestPaths(t *testing.T) {
 	c.want("Scan", seven+`,"FilterExpression":"m.#x = l[1] AND attribute_exists(l[2]) AND attribute_not_exists(l[3].x)"`, nestedItem)
 	c.want("Query", seven+`,"KeyConditionExpression":"k.x = :7"`, "missed key schema element")
 }
+
+func TestDeletingAttributesCreatesNoItem(t *testing.T) {
+	c := newClient(t)
+	const missing = `,"Key":{"k":{"S":"missing"}}`
+	c.want("UpdateItem", missing+`,"AttributeUpdates":{"n":{"Action":"DELETE"}}`, "{}")
+	if got := c.ask("GetItem", missing); got != "{}" {
+		t.Errorf("the item exists: %s", got)
+	}
+	c.want("UpdateItem", missing+`,"AttributeUpdates":{"n":{"Action":"DELETE"},"m":{"Value":{"N":"7"}}}`, "{}")
+	c.want("GetItem", missing, `"m":{"N":"7"}`)
+}

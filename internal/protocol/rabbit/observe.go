@@ -87,6 +87,16 @@ type ConsumerInfo struct {
 	Active    bool
 	Prefetch  int // 0: no limit
 	Arguments field.Table
+	// Stream is nil unless the consumer reads a stream from a known position.
+	Stream *StreamPosition
+}
+
+// StreamPosition says how far a stream consumer has come.
+type StreamPosition struct {
+	// Next is the offset after the last record that was delivered or filtered out.
+	Next int64
+	// Unacked is 0 for a consumer with link credit.
+	Unacked int64
 }
 
 // Connections describes the open connections, sorted by name. It omits any whose reader
@@ -256,6 +266,7 @@ func (ch *Channel) describe() ChannelInfo {
 			Active:    c.broker == nil || c.broker.Active(),
 			Prefetch:  c.prefetch,
 			Arguments: c.arguments,
+			Stream:    c.streamPositionLocked(),
 		})
 	}
 	slices.SortFunc(info.Consumers, func(a, b ConsumerInfo) int { return strings.Compare(a.Tag, b.Tag) })

@@ -77,9 +77,11 @@ func (ch *Channel) consumeStream(queues []*queues.Queue, m *SubscriptionSpec, ta
 	}
 	from, err := start()
 	if broker.IsReported(err) || errors.Is(err, broker.ErrCold) { // the streamer tries again
-		s.start = start
+		s.start, s.next = start, -1
 	} else if err != nil {
 		return err
+	} else {
+		s.next = from
 	}
 	c := ch.newConsumer(q, false, tag)
 	c.stream = s
@@ -165,6 +167,8 @@ type stream struct {
 	starved    bool // the consumer had no credit when it was last served
 
 	queued bool // guarded by the streamer's mu
+	// next is as in StreamPosition, or negative while it is unknown. The channel's mu guards it.
+	next record.Offset
 }
 
 // findStart repeats a lookup of the first offset that has failed.
@@ -230,6 +234,7 @@ func (c *Subscription) appendStreamed(b []byte) []byte {
 		if r == nil {
 			break
 		}
+		c.stream.next = r.Offset + 1
 		if !c.stream.wants(r) {
 			continue
 		}
@@ -253,6 +258,18 @@ func (c *Subscription) streamCreditLocked() int {
 		return c.linkCreditLocked()
 	}
 	return c.prefetch - c.unacked
+}
+
+// streamPositionLocked returns ConsumerInfo.Stream.
+func (c *Subscription) streamPositionLocked() *StreamPosition {
+	if c.stream == nil || c.stream.next < 0 {
+		return nil
+	}
+	p := &StreamPosition{Next: int64(c.stream.next)}
+	if c.link == nil {
+		p.Unacked = int64(c.unacked)
+	}
+	return p
 }
 
 // stopStream stops a stream consumer that was removed from its channel.

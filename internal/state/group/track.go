@@ -200,11 +200,15 @@ func (s *State) untrack(g *group, id record.TopicID) {
 	delete(g.missed, id)
 }
 
-// Untracked reports whether a group of consumers has committed in a topic, and needs a Track for it. A group
-// that has never had a member reads only where it commits.
-func (s *State) Untracked(group string, topic record.TopicID) bool {
+// Untracked reports whether a group has committed in a topic with the given number of partitions, and needs a Track for
+// it. A group that has never had a member reads only where it commits. Once that is everywhere, it needs a Track too,
+// so that it answers for partitions that are added later.
+func (s *State) Untracked(group string, topic record.TopicID, partitions int) bool {
 	g := s.groups[group]
-	return g != nil && g.protocolType == consumerType && g.topics[topic] != nil && g.tracked[topic] == nil
+	if g == nil || g.topics[topic] == nil || g.tracked[topic] != nil {
+		return false
+	}
+	return g.protocolType == consumerType || g.protocolType == "" && len(g.topics[topic].parts) == partitions
 }
 
 // NewSubscriptions returns the sorted names of the topics that need a Track because members subscribe to them.

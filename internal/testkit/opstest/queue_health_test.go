@@ -312,6 +312,7 @@ func findAbsentWorker(n *node) {
 // The worker has never acknowledged, so only its subscription tells the queue from a delay queue.
 func findDeadWorker(n *node) {
 	n.cli("queue", "create", "young", "--argument", "x-message-ttl=500")
+	n.cli("health", "mute", "MESSAGES_LOST", "queue/young") // findExpiredJobs covers the loss
 	w := n.startWorker("young", 1)
 	n.awaitStats("young", func(s queues.QueueStats) bool { return s.Consumers == 1 })
 	w.Abort()

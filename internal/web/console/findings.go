@@ -68,6 +68,10 @@ var (
 // Href returns the address of the page of the finding's object, or "" if the user may open none.
 func (f *finding) Href() string {
 	switch o := f.Object; {
+	case f.Cause == health.ObjectDeleted && f.q.all:
+		return address(o.Vhost, "trash")
+	case f.Cause == health.ObjectDeleted:
+		return ""
 	case o.Kind == health.Exchange && o.Name == access.DefaultExchange:
 		return address(o.Vhost, "exchanges")
 	case o.Kind == health.Topic && o.Vhost != ops.DefaultVhost: // a Redis stream
