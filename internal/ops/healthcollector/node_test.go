@@ -208,7 +208,13 @@ func TestWorkersAreExpectedUntilAPurge(t *testing.T) {
 			}
 		}
 		parts := []part{{account: &noAccount}, {account: new(ledger.Account(record.Offset(len(fates)), 0))}}
-		if _, at := missedByWorkers(parts); workersExpected(parts) != want || int(at) != strings.LastIndex(fates, "r")+1 {
+		var at int64
+		for _, x := range parts[1].removed() {
+			if x.Reason == removal.Retention {
+				at = x.At.UnixMilli()
+			}
+		}
+		if workersExpected(parts) != want || int(at) != strings.LastIndex(fates, "r")+1 {
 			t.Errorf("%s: expected %t, with a loss at %d", fates, !want, at)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/health"
@@ -60,13 +61,17 @@ func findExpiredJobs(n *node) {
 	n.cli("queue", "create", "perishable", "--argument", "x-message-ttl=200")
 	w := n.startWorker("perishable", 1)
 	n.publishJobs("perishable", 1)
-	held := w.next()
+	held, finished := w.next(), int64(0)
 	n.eventually("the loss warns", func() bool {
 		n.enqueue("perishable", slices.Repeat(texts("job"), 20)...)
 		w.Send(client.Channel, &wire.BasicAck{DeliveryTag: held})
 		n.publishJobs("perishable", 1)
 		held = w.next()
-		n.awaitAcknowledged("perishable")
+		finished++
+		n.eventually("the acknowledgement counts", func() bool {
+			all, err := ops.AwaitAccounts(n.t.Context(), n.Broker(), n.Broker().Queue("/", "perishable").Topic().Partitions, shard.CountsOnly)
+			return err == nil && all[0].Queue != nil && all[0].Queue.Acknowledged == finished
+		})
 		lines, _ := n.verdicts("perishable", "?max-lag=1ms")
 		return slices.Contains(lines, "warning MESSAGES_LOST expired")
 	})
@@ -199,8 +204,8 @@ func nameStuckRecord(n *node) {
 	n.cli("topic", "create", "secrets", "-p", "1")
 	n.produceLines("a\nb\n", "secrets")
 	joined, _ := n.joinAlone("stuck", "secrets", 0)
-	if text := n.fails(1, "group", "seek", "stuck", "--to", "end"); strings.Contains(text, "no such group") {
-		n.t.Errorf("a live group without a commit is unknown: %s", text)
+	if _, text, _ := n.tryCLI("", "group", "seek", "stuck", "--to", "end"); !strings.Contains(text, "members") {
+		n.t.Errorf("a live group without a commit is not refused for its members: %s", text)
 	}
 	n.commitFirst("stuck", joined, "secrets", 1)
 	n.contains(n.raises("stuck", "stuck READER_BEHIND hung"), "polylog consume secrets -p 0 -o 1 ", "group seek stuck --topic secrets -p 0 ")
