@@ -18,6 +18,8 @@ type vanishedKey struct {
 type vanished struct {
 	Deletion
 	topic string
+	// found is the time of the round that has missed the log. Rounds that began no later may still have seen its backlog.
+	found time.Time
 	// waited is set if the backlog was old. A young one has probably been consumed before the deletion.
 	waited bool
 }
@@ -59,7 +61,9 @@ func (j *judge) deleted(c *Condition, at time.Time, v Verdict) {
 // findVanished ends the tracks whose logs are gone, and forgets the logs that were restored.
 func (j *judge) findVanished(logs map[record.TopicID]bool) {
 	h := j.history
-	maps.DeleteFunc(h.vanished, func(k vanishedKey, v *vanished) bool { return logs[k.log] || j.now.Sub(v.At) >= NoteTime })
+	maps.DeleteFunc(h.vanished, func(k vanishedKey, v *vanished) bool {
+		return logs[k.log] && j.now.After(v.found) || j.now.Sub(v.At) >= NoteTime
+	})
 	for key, t := range h.readers {
 		if t.log == 0 || logs[t.log] || !t.seen.Before(j.now) {
 			continue
@@ -70,9 +74,9 @@ func (j *judge) findVanished(logs map[record.TopicID]bool) {
 		}
 		k := vanishedKey{key.object, t.log}
 		if h.vanished[k] == nil && len(h.vanished) < maxVanished {
-			h.vanished[k] = &vanished{Deletion: Deletion{Object: key.object, At: t.seen}, topic: key.topic}
+			h.vanished[k] = &vanished{Deletion: Deletion{Object: key.object, At: t.seen}, topic: key.topic, found: j.now}
 		}
-		if v := h.vanished[k]; v != nil {
+		if v := h.vanished[k]; v != nil && v.found.Equal(j.now) {
 			v.Messages += t.waiting + t.inFlight
 			v.waited = v.waited || t.age >= min(Interval, j.rules.limit(key.object))
 		}
