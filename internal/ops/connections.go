@@ -33,7 +33,7 @@ type closeRequest struct{ Protocol, Name, Reason string }
 // ServeConnections lets the other nodes of the cluster list and close this node's connections.
 func ServeConnections(n Node) {
 	serviceConnections.Handle(n.Calls(), func(rpc.None) ([]apitypes.Connection, bool) {
-		return localConnections(context.Background(), n), true
+		return LocalConnections(context.Background(), n), true
 	})
 	serviceCloseConnection.Handle(n.Calls(), func(r closeRequest) (bool, bool) { return r.perform(n), true })
 }
@@ -43,7 +43,8 @@ func (r closeRequest) perform(n Node) bool {
 	return slices.ContainsFunc(n.Protocols(), func(p Protocol) bool { return p.Name == r.Protocol && p.CloseConnection(r.Name, r.Reason) })
 }
 
-func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
+// LocalConnections returns the connections of all protocols at this node. It checks no permission.
+func LocalConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
 	ctx, cancel := n.Broker().WithTimeout(ctx, ConnectionReportTime)
 	defer cancel()
 	for _, p := range n.Protocols() {
@@ -63,7 +64,7 @@ func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, rpc.
 	if role == NoRole {
 		return nil, nil, errNoRole(o.Who)
 	}
-	all := append([]apitypes.Connection{}, localConnections(ctx, o.node)...)
+	all := append([]apitypes.Connection{}, LocalConnections(ctx, o.node)...)
 	ctx, cancel := o.broker.WithTimeout(ctx, 2*ConnectionReportTime)
 	defer cancel()
 	answers, missing := serviceConnections.AskAll(ctx, o.node.Calls(), rpc.None{})

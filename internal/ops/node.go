@@ -18,6 +18,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/logqueue"
+	"github.com/polylog-mq/polylog/internal/ops/diagnostics"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -91,6 +92,8 @@ type Components interface {
 	Store() *store.Store
 	Members() *membership.Manager
 	Backup() *backup.Backup
+	// Diagnostics returns the collector of debug bundles. It is available with Broker.
+	Diagnostics() *diagnostics.Collector
 	// Tracer may be called once Broker is available. It returns nil if tracing is off.
 	Tracer() *tracing.Tracer
 	// SQL returns the SQL engine, or nil before the node serves.

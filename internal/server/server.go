@@ -32,6 +32,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/logqueue"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/diagnostics"
 	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -144,6 +145,9 @@ type Server struct {
 	searches   ops.Searches
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
+	recentLog   *diagnostics.RecentLog
+	diagnostics *diagnostics.Collector // set before the broker
+
 	halt    context.CancelFunc // stops the background goroutines
 	halted  context.Context    //nolint:containedctx // it ends with s.halt, and so lives as long as the server
 	running sync.WaitGroup
@@ -218,6 +222,8 @@ func prepare(opts Options) *Server {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
+	recentLog := new(diagnostics.RecentLog)
+	opts.Logger = recentLog.Tee(opts.Logger)
 	var timers *closableClock
 	if opts.Embedded {
 		timers = newClosableClock(opts.Clock)
@@ -239,6 +245,7 @@ func prepare(opts Options) *Server {
 	s.meter.Now, s.damageFound = clusterTime.Now, make(chan struct{}, 1)
 	s.memory = newWatermark(readKernelFile, s.giveBack, s.cached, s.log)
 	s.memory.mapped = s.mapped
+	s.recentLog = recentLog
 	return s
 }
 
@@ -386,7 +393,9 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 	if err := s.members.Attach(s.host, b, b.Metadata, e.listener); err != nil {
 		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
 	}
+	s.prepareDiagnostics(node)
 	s.broker.Store(b)
+	s.diagnostics.ServePeers()
 	s.runLoops()
 	s.runBackground()
 	return e, nil
@@ -413,6 +422,7 @@ func (s *Server) runBackground() {
 	c, st := &s.opts.Config, s.store
 	ctx, halt := context.WithCancel(context.Background())
 	s.halt, s.halted = halt, ctx
+	context.AfterFunc(ctx, s.diagnostics.Stop)
 	s.running.Go(func() { s.members.Run(ctx) })
 	s.running.Go(func() { s.backup.Run(ctx) })
 	s.running.Go(func() { s.watchDamage(ctx) })

@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
-// audited records requests that change definitions or are refused. Bodies and headers, which
-// may hold secrets, are left out.
+// audited records requests that change definitions, look inside a node or are refused. Bodies and
+// headers, which may hold secrets, are left out.
 func audited(log *audit.Log, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e := &audit.Request{Entry: audit.Entry{Protocol: "http", Who: listen.Peer(r.RemoteAddr), Operation: r.Method + " " + r.URL.EscapedPath()}}
@@ -25,7 +26,7 @@ func audited(log *audit.Log, h http.Handler) http.Handler {
 		case e.Recorded:
 		case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
 			log.Denied(e.Entry)
-		case changes(r) && (e.Error == "" || e.Who.Name != "" || e.Who.Loopback): // skip failed anonymous remote requests
+		case (changes(r) || examines(r)) && (e.Error == "" || e.Who.Name != "" || e.Who.Loopback): // skip failed anonymous remote requests
 			log.Changed(e.Entry)
 		}
 	})
@@ -43,6 +44,11 @@ func changes(r *http.Request) bool {
 		return true
 	}
 	return r.Method == http.MethodPost && !harmless.MatchString(r.URL.EscapedPath())
+}
+
+// examines reports whether a request asks for a profile or a debug bundle.
+func examines(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, "/v1/debug/") || r.URL.Path == "/debug-bundle"
 }
 
 // answered is a ResponseWriter that records the response's status.

@@ -73,11 +73,13 @@ func admitRead(ctx context.Context, b *broker.Broker) error {
 	return err
 }
 
-// usesDefinitions reports whether a request must wait for the metadata barrier. Cluster status
-// and health requests never wait.
+// usesDefinitions reports whether a request must wait for the metadata barrier. Cluster status,
+// health and debug requests never wait.
 func usesDefinitions(r *http.Request) bool {
 	path := r.URL.Path
-	for _, prefix := range [...]string{"/v1/cluster", "/v1/node", "/v1/health", "/v1/openapi.yaml", "/api/health/", "/api/nodes"} {
+	for _, prefix := range [...]string{
+		"/v1/cluster", "/v1/node", "/v1/health", "/v1/debug/", "/v1/openapi.yaml", "/api/health/", "/api/nodes",
+	} {
 		if strings.HasPrefix(path, prefix) {
 			return false
 		}

@@ -19,7 +19,8 @@ import (
 )
 
 func (a *app) debugCommand() *cobra.Command {
-	return command.Noun("debug", "Look inside the files of a data folder",
+	return command.Noun("debug", "Collect a debug bundle, or look inside the files of a data folder",
+		a.debugBundle(),
 		a.dumpNoun("wal", "Files of the write-ahead log (*.wal)", "FILE...", wal.Dump),
 		a.dumpNoun("segment", "Data files and run indexes of segments", "FILE...", segment.Dump),
 		a.dumpNoun("object", "Tiered objects, in a bucket's folder or downloaded", "FILE...", store.DumpObject),

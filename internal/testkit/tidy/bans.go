@@ -129,6 +129,18 @@ var bans = []ban{
 		because:     "only conn.go may use the connection, so that codecs, sessions and operations can run without one",
 	},
 	{
+		path:    "net/http/pprof",
+		because: "it serves the command line, and registers itself without a permission: use ops/diagnostics",
+	},
+	{
+		path: "runtime/pprof", names: []string{"Do", "SetGoroutineLabels"},
+		because: "labels would carry their texts into profiles and debug bundles",
+	},
+	{
+		path: "runtime/trace", names: []string{"Log", "Logf", "NewTask", "StartRegion", "WithRegion"},
+		because: "annotations would carry their texts into execution traces",
+	},
+	{
 		path: "math/rand", tests: codeAndTests,
 		because: "use math/rand/v2 with a source of your own",
 	},

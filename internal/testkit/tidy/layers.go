@@ -54,7 +54,7 @@ var layers = []layer{
 	{folder: "internal/ops", order: []string{
 		"*", "draft health reach", ".",
 		"accesscontrol cluster connectors mirrors routing schemas search topics", "browse groups storage trash",
-		"definitions healthcollector productioncheck",
+		"definitions healthcollector productioncheck", "nodereport",
 	}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},

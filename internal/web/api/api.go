@@ -55,7 +55,7 @@ type call struct {
 	tenant string
 	// existed is set if the object that a PUT declares already existed.
 	existed bool
-	// w is the response. Only a route with progress writes its body, and then sets streamed.
+	// w is the response. A route that writes its body itself sets streamed.
 	w        http.ResponseWriter
 	streamed bool
 }

@@ -17,6 +17,7 @@ func allRoutes() []endpoint {
 		accessKeyRoutes(),
 		clusterRoutes(),
 		connectionRoutes(),
+		debugRoutes(),
 		exchangeRoutes(),
 		findRoutes(),
 		groupRoutes(),

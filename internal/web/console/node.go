@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/diagnostics"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 )
 
@@ -36,6 +37,14 @@ type nodeRow struct {
 	Here                   bool
 	Rack, Address, Version string
 	Role, Mark             string
+}
+
+func downloadBundle(q *request) (*view, error) {
+	seconds, err := q.number("seconds", 0, 1, diagnostics.MaxSeconds)
+	if err != nil {
+		return nil, err
+	}
+	return nil, q.ops.SendBundle(q.Context(), q.w, int(seconds))
 }
 
 func nodeView(q *request) (*view, error) {

@@ -234,6 +234,7 @@ var routes = []pageRoute{
 
 	{pattern: "GET /production", need: monitoring, handle: productionView},
 	{pattern: "GET /node", need: user, handle: nodeView, live: true, judged: true},
+	{pattern: "GET /debug-bundle", need: administrator, handle: downloadBundle},
 	{pattern: "GET /connections", need: user, handle: connections, live: true},
 	{pattern: "POST /close", need: user, handle: closeConnection},
 	{pattern: "GET /find", need: user, handle: find},
