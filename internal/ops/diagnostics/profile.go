@@ -69,7 +69,7 @@ func sample(ctx context.Context, d time.Duration, wanted map[string]*bytes.Buffe
 		defer pprof.StopCPUProfile()
 	}
 	if out := wanted[Trace]; out != nil {
-		if err := trace.Start(traceWriter{out, end}); err != nil {
+		if err := trace.Start(&traceWriter{out, end}); err != nil {
 			return fmt.Errorf("starting the trace: %w", err)
 		}
 		defer trace.Stop()
@@ -87,12 +87,13 @@ func sample(ctx context.Context, d time.Duration, wanted map[string]*bytes.Buffe
 }
 
 // traceWriter ends a trace that grows too large. It still takes the rest, without which the trace cannot be read.
+// Package trace compares its writers, so it must get a pointer.
 type traceWriter struct {
 	out *bytes.Buffer
 	end func()
 }
 
-func (w traceWriter) Write(p []byte) (int, error) {
+func (w *traceWriter) Write(p []byte) (int, error) {
 	if w.out.Len() > maxTraceBytes {
 		w.end()
 	}

@@ -135,7 +135,7 @@ func (s *session) open(p *pipeline, f *wire.Frame) (*call, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.met {
+	if !s.met && row.served.has(version) { // the fallback header has no client id
 		s.met = true
 		s.meet(c.header.ClientID)
 	}
