@@ -91,7 +91,8 @@ func (a *app) downloadBundle(ctx context.Context, c *command.APIClient, file *os
 			size, heard = info.Size(), time.Now()
 		}
 		if time.Since(heard) > patience {
-			cancel(command.Hinted(fmt.Errorf("the server has sent nothing for %s", patience), "ask another node with --http", command.ExitUnreachable))
+			silent := fmt.Errorf("the server has sent nothing for %s", patience)
+			cancel(command.Hinted(silent, "ask another node with --http", command.ExitUnreachable))
 		}
 		printer.Show(&apitypes.Progress{Bytes: size}, time.Since(began))
 	}

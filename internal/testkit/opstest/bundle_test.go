@@ -20,6 +20,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/diagnostics"
@@ -136,7 +137,8 @@ func (n *node) plant() []string {
 	n.aws("AmazonSQS.CreateQueue", `{"QueueName":"jobs"}`)
 	n.aws("AmazonSQS.SendMessage", `{"QueueUrl":"http://localhost/000000000000/jobs","MessageBody":"`+mark+`-sqs"}`)
 	n.aws("Kinesis_20131202.CreateStream", `{"StreamName":"feed","ShardCount":1}`)
-	n.aws("Kinesis_20131202.PutRecord", `{"StreamName":"feed","PartitionKey":"`+mark+`","Data":"`+base64.StdEncoding.EncodeToString([]byte(mark))+`"}`)
+	encoded := base64.StdEncoding.EncodeToString([]byte(mark))
+	n.aws("Kinesis_20131202.PutRecord", `{"StreamName":"feed","PartitionKey":"`+mark+`","Data":"`+encoded+`"}`)
 	n.runSQL(`CREATE STREAM raw (a STRING) WITH (KAFKA_TOPIC='events', VALUE_FORMAT='JSON');
 		CREATE STREAM chosen AS SELECT a FROM raw WHERE a <> '` + mark + `-literal';`)
 	n.api("PUT", "/v1/management/parameters/shovel/%2F/courier", `{"value":{"src-uri":"amqp://","src-queue":"outbox",`+
@@ -151,7 +153,7 @@ func (n *node) plant() []string {
 		decoded[apitypes.Token](n, n.api("POST", "/v1/tokens", `{"user":"app"}`)).Secret,
 		decoded[apitypes.NewAccessKey](n, n.api("POST", "/v1/access-keys", `{"user":"app"}`)).Secret,
 		base64.StdEncoding.EncodeToString([]byte("app:" + mark + "-password")),
-		base64.StdEncoding.EncodeToString([]byte(mark))[:12],
+		encoded[:12],
 	}
 }
 
@@ -169,7 +171,9 @@ func testBundleHoldsNoSecrets(t *testing.T) {
 	})
 
 	n.cli("topic", "create", "flooded")
-	flooder := n.kafkaApp("flooded", kgo.ClientID("flooder"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	// With these versions, the client's first request is too new for the server.
+	flooder := n.kafkaApp("flooded", kgo.ClientID("flooder"), kgo.MaxVersions(kversion.Stable()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	flooding, stop := context.WithCancel(t.Context())
 	defer stop()
 	go func() {
