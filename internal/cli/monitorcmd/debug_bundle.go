@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"time"
@@ -119,11 +120,10 @@ func readSummary(file io.ReaderAt, size int64) (summary diagnostics.Summary, _ e
 	if err != nil {
 		return summary, fmt.Errorf("the server has not sent a complete archive: %w", err)
 	}
-	text, err := archive.Open(diagnostics.SummaryFile)
+	text, err := fs.ReadFile(archive, diagnostics.SummaryFile)
 	if err != nil {
 		return summary, fmt.Errorf("the server has not sent a debug bundle: %w", err)
 	}
-	defer text.Close()
-	err = json.NewDecoder(text).Decode(&summary)
+	err = json.Unmarshal(text, &summary)
 	return summary, err
 }

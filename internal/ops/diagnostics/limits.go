@@ -3,9 +3,10 @@ package diagnostics
 import "time"
 
 const (
-	// DefaultSeconds and MaxSeconds are about the time for which a profile or a bundle observes the node.
+	// DefaultSeconds is the usual time for which a profile or a bundle observes the node.
 	DefaultSeconds = 10
-	MaxSeconds     = 60
+	// MaxSeconds bounds that time.
+	MaxSeconds = 60
 	// CollectTime is how much longer than its seconds a node may take for its part of a bundle. It outlasts two
 	// scrapes of the metrics that wait for silent shards.
 	CollectTime = 20 * time.Second
