@@ -242,7 +242,7 @@ func (g *generator) oneOff() (query string, sorted bool) {
 	if len(scope(r.columns).of(special)) > 0 && !g.oneIn(10) || g.oneIn(2) {
 		return r.sql, false
 	}
-	directions := pick(g, literals("| DESC| NULLS FIRST| DESC NULLS FIRST"), literals(" ASC| DESC NULLS LAST"))
+	directions := literals("| DESC| NULLS FIRST| DESC NULLS FIRST| ASC| DESC NULLS LAST")
 	order := joined(g.Perm(len(r.columns)), func(i int) string { return r.columns[i].name + pick(g, directions...) })
 	return r.sql + " ORDER BY " + order + pick(g, "", " LIMIT 3"), true
 }

@@ -90,17 +90,16 @@ func postgresWarns(w *world) {
 	w.run("CREATE TABLE moods AS SELECT id, mood, 1.0 / id AS share FROM orders; FLUSH moods")
 	w.run("CREATE TABLE old WITH (SEMANTICS='standard') AS SELECT id, total FROM orders")
 	w.warnsOf(map[string]string{
-		"SELECT MAX(name) FROM names":                              "the database's collation",
-		"SELECT upper(name) FROM names":                            "upper and lower case",
-		"SELECT price::text FROM names":                            "all the digits",
-		"SELECT share / 3 FROM moods":                              "all the digits",
-		"SELECT id FROM moods ORDER BY mood":                       "labels of an enum",
-		"SELECT id FROM orders WHERE placed > '2024-01-01'":        "below a millisecond",
-		"SELECT id FROM orders WHERE code = status":                "padding",
-		"SELECT CAST(status AS VARCHAR(2)) FROM orders":            "does not shorten",
-		"SELECT INITCAP(status) FROM orders":                       "INITCAP is not known",
-		"SELECT id FROM orders ORDER BY 1 DESC NULLS LAST, 1 DESC": "NULLS FIRST",
-		"SELECT id FROM names WHERE name = 'a' AND price > 1":      "",
+		"SELECT MAX(name) FROM names":                         "the database's collation",
+		"SELECT upper(name) FROM names":                       "upper and lower case",
+		"SELECT price::text FROM names":                       "all the digits",
+		"SELECT share / 3 FROM moods":                         "all the digits",
+		"SELECT id FROM moods ORDER BY mood":                  "labels of an enum",
+		"SELECT id FROM orders WHERE placed > '2024-01-01'":   "below a millisecond",
+		"SELECT id FROM orders WHERE code = status":           "padding",
+		"SELECT CAST(status AS VARCHAR(2)) FROM orders":       "does not shorten",
+		"SELECT INITCAP(status) FROM orders":                  "INITCAP is not known",
+		"SELECT id FROM names WHERE name = 'a' AND price > 1": "",
 	})
 	newer := w.run("CREATE TABLE newer WITH (SEMANTICS='postgres') AS SELECT * FROM old")
 	w.contains("a standard source", fmt.Sprint(newer.Warnings), "OLD is computed with other")

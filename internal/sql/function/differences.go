@@ -33,18 +33,17 @@ const (
 
 // The differences that remain with the semantics postgres.
 const (
-	LocaleOrder    Difference = "text is ordered by its bytes, and not by the database's collation"
-	LocaleCase     Difference = "the database's collation has its own rules for upper and lower case"
-	EnumOrder      Difference = "the labels of an enum are ordered as text"
-	OpaqueValues   Difference = "a column has another type here than in PostgreSQL, and is compared and computed as that type"
-	RealPrecision  Difference = "a real is computed with double precision"
-	MixedPadding   Difference = "a char(n) keeps its padding beside a text of another type or length"
-	Microseconds   Difference = "times have lost their digits below a millisecond, which can decide a comparison"
-	TimeText       Difference = "the text of a time can have another form or zone"
-	NumericScale   Difference = "a number has all the digits of its DECIMAL type, which shows in its text and in the last digits of a quotient"
-	MixedNullOrder Difference = "once a statement has NULLS LAST, each DESC needs its own NULLS FIRST to sort NULL first"
-	TextLimit      Difference = "a CAST to VARCHAR(n) does not shorten a text"
-	NestedValues   Difference = "arrays are indexed, ordered and converted by other rules"
+	LocaleOrder   Difference = "text is ordered by its bytes, and not by the database's collation"
+	LocaleCase    Difference = "the database's collation has its own rules for upper and lower case"
+	EnumOrder     Difference = "the labels of an enum are ordered as text"
+	OpaqueValues  Difference = "a column has another type here than in PostgreSQL, and is compared and computed as that type"
+	RealPrecision Difference = "a real is computed with double precision"
+	MixedPadding  Difference = "a char(n) keeps its padding beside a text of another type or length"
+	Microseconds  Difference = "times have lost their digits below a millisecond, which can decide a comparison"
+	TimeText      Difference = "the text of a time can have another form or zone"
+	NumericScale  Difference = "a number has all the digits of its DECIMAL type, which shows in its text and in the last digits of a quotient"
+	TextLimit     Difference = "a CAST to VARCHAR(n) does not shorten a text"
+	NestedValues  Difference = "arrays are indexed, ordered and converted by other rules"
 )
 
 // UnknownInPostgres returns the difference of a function that has not been made equal to PostgreSQL's.

@@ -241,29 +241,14 @@ func (p *planner) postgresAggregate(call *syntax.Call, args []*expr.Node) (name 
 	return name, origin
 }
 
-// The syntax tree has neither NULLS LAST, which is its default, nor the length of a VARCHAR.
-var (
-	descending    = regexp.MustCompile(`(?i)\bDESC\b(\s+NULLS\b)?`)
-	nullsLast     = regexp.MustCompile(`(?i)\bDESC\s+NULLS\s+LAST\b`)
-	castToVarchar = regexp.MustCompile(`(?i)\bAS\s+VARCHAR\s*\(\s*\d`)
-)
-
-// sortsNullFirst reports whether the statement's DESC without NULLS FIRST must sort NULL first all the same.
-func (p *planner) sortsNullFirst() bool {
-	if !nullsLast.MatchString(p.text) {
-		return p.pg.Removes(function.NullOrder)
-	}
-	if slices.ContainsFunc(descending.FindAllStringSubmatch(p.text, -1), func(match []string) bool { return match[1] == "" }) {
-		p.pg.Remains(function.MixedNullOrder)
-	}
-	return false
-}
+// castToVarchar finds a cast that may cut a text off. The syntax tree does not have the length of a VARCHAR.
+var castToVarchar = regexp.MustCompile(`(?i)\bAS\s+VARCHAR\s*\(\s*\d`)
 
 // sortedBy returns one column of a sort order.
 func (p *planner) sortedBy(id int, o syntax.Order) Order {
 	p.pg.Equates(p.ref(id))
 	p.pg.Orders(p.ref(id))
-	nullsFirst := o.NullsFirst || o.Descending && p.pg != nil && p.sortsNullFirst()
+	nullsFirst := o.NullsFirst || o.Descending && !o.NullsLast && p.pg.Removes(function.NullOrder)
 	return Order{Column: id, Descending: o.Descending, NullsFirst: nullsFirst}
 }
 

@@ -110,4 +110,6 @@ type Order struct {
 	Descending bool
 	// NullsFirst is set by NULLS FIRST. Without it NULL comes last in both directions, as in ARRAY_SORT.
 	NullsFirst bool
+	// NullsLast is set by NULLS LAST. It matters with the semantics postgres, in which DESC sorts NULL first.
+	NullsLast bool
 }

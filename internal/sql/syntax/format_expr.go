@@ -212,7 +212,7 @@ func (w *printer) call(e *Call) {
 func (w *printer) orderBy(prefix string, all []Order) {
 	writeList(w, when(len(all) > 0, prefix+"ORDER BY "), all, "", func(_ int, o Order) {
 		w.expr(o.Expr, orLevel)
-		w.write(when(o.Descending, " DESC"), when(o.NullsFirst, " NULLS FIRST"))
+		w.write(when(o.Descending, " DESC"), when(o.NullsFirst, " NULLS FIRST"), when(o.Descending && o.NullsLast, " NULLS LAST"))
 	})
 }
 

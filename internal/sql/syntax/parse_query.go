@@ -257,6 +257,7 @@ func (p *parser) order() Order {
 	o.Descending = !p.accept("ASC") && p.accept("DESC")
 	if p.accept("NULLS") {
 		o.NullsFirst = p.oneOf("FIRST", "LAST") == "FIRST"
+		o.NullsLast = !o.NullsFirst
 	}
 	return o
 }
