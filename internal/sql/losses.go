@@ -34,6 +34,8 @@ func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
 	accepted := &q.spec.Accepted
 	report(total.Unwritable-accepted.Unwritable, "results are missing, because they could not be written (unwritable %d)", seeLog)
 	report(total.Miscomputed-accepted.Miscomputed, "results are wrong or NULL, because an aggregate or an integer has overflowed (miscomputed %d)", seeLog)
+	report(total.Failed-accepted.Failed, "results can be wrong, because %d computations have failed and count as NULL, where PostgreSQL would stop",
+		seeLog)
 	report(total.Removed-accepted.Removed, "results are missing, because records were deleted before the query read them (removed %d)",
 		"raise the source's retention")
 	if fix := q.lateFix(total); fix != "" {

@@ -92,6 +92,7 @@ func inheritanceChildren(s *site) {
 	const viaRoot, children = "publish.via.partition.root=true", `inheritance children ("public.old")`
 	s.contains("the creation", s.createSource(viaRoot, "table.include.list=public.notes"), children, "primary key", "include list")
 	s.contains("the statement", s.warningsOf(captureNotes), children, "a captured SQL table of its own")
+	s.contains("a query", s.warningsOf("CREATE TABLE counted AS SELECT n, COUNT(*) AS c FROM notes GROUP BY n"), "without the rows")
 	s.sourceWarns(children)
 	report, _, _ := s.asked.CLI("", "health")
 	s.contains("health", report, "inheritance children")
@@ -122,6 +123,9 @@ func generatedColumns(s *site) {
 	s.sourceWarns(twice)
 	s.contains("the creation", s.createSource(), twice, "add it to column.exclude.list")
 	s.contains("the statement", s.warningsOf(replaceNotes), twice)
+	s.contains("a query of all columns", s.warningsOf("CREATE TABLE every AS SELECT * FROM notes"), "without a generated column")
+	s.lacks("a query of some", s.warningsOf("CREATE TABLE few AS SELECT id, n FROM notes"), "generated")
+	s.run("DROP TABLE every DELETE TOPIC; DROP TABLE few DELETE TOPIC")
 	const listed = "CREATE TABLE listed (id INT, %s INT) FROM CONNECTOR shop TABLE 'public.notes'"
 	_, err := s.try(fmt.Sprintf(listed, "twice"))
 	s.contains("a list with the column", fmt.Sprint(err), "generated column", "remove it from the statement")

@@ -16,7 +16,7 @@ const (
 CREATE TABLE orders (id int PRIMARY KEY, customer int, status text, total numeric(5, 2), code char(3), mood mood, placed timestamp);
 INSERT INTO orders VALUES (1, 1, 'paid', 999.99, 'a', 'sad', '2024-01-01 00:00:00.0005'), (2, 1, NULL, 10.75, 'ab', 'happy', NULL),
   (3, 2, 'Open', NULL, NULL, NULL, NULL), (4, NULL, 'open', 5, 'a', 'sad', NULL);
-CREATE TABLE names (id int PRIMARY KEY, name text COLLATE "en-x-icu", price numeric)`
+CREATE TABLE names (id int PRIMARY KEY, name text COLLATE "en-x-icu", price numeric, doc jsonb)`
 	captureOrders = "CREATE OR REPLACE TABLE orders FROM CONNECTOR shop TABLE 'public.orders'"
 	withPostgres  = " WITH (SEMANTICS='postgres', FORMAT='AVRO')"
 	spent         = "SELECT customer, SUM(total) AS total FROM orders GROUP BY customer"
@@ -86,11 +86,12 @@ func standardWarns(w *world) {
 
 func postgresWarns(w *world) {
 	w.contains("the capture", fmt.Sprint(w.run(captureOrders+withPostgres).Warnings), "The times in PLACED lose")
-	w.run("CREATE TABLE names (id INT, name STRING, price DECIMAL(20, 8)) FROM CONNECTOR shop TABLE 'public.names'" + withPostgres)
+	w.run("CREATE TABLE names (id INT, name STRING, price DECIMAL(20, 8), doc STRING) FROM CONNECTOR shop TABLE 'public.names'" + withPostgres)
 	w.run("CREATE TABLE moods AS SELECT id, mood, 1.0 / id AS share FROM orders; FLUSH moods")
 	w.run("CREATE TABLE old WITH (SEMANTICS='standard') AS SELECT id, total FROM orders")
 	w.warnsOf(map[string]string{
 		"SELECT MAX(name) FROM names":                         "the database's collation",
+		"SELECT doc->>0 FROM names":                           "element 0",
 		"SELECT upper(name) FROM names":                       "upper and lower case",
 		"SELECT price::text FROM names":                       "all the digits",
 		"SELECT share / 3 FROM moods":                         "all the digits",
@@ -108,6 +109,9 @@ func postgresWarns(w *world) {
 
 	_, _, err := w.ours("SELECT 1 / (id - 2) FROM orders")
 	w.contains("a one-off query", fmt.Sprint(err), "division by zero")
+	w.run("CREATE TABLE ratio AS SELECT SUM(10 / (id - 2)) AS s FROM orders; FLUSH ratio")
+	_, warnings, _ := w.ours("SELECT s FROM ratio")
+	w.contains("a persistent query", fmt.Sprint(warnings), "1 computations have failed")
 	w.change("UPDATE orders SET customer = 0; UPDATE orders SET customer = id")
 	w.run("FLUSH orders")
 	const afterZero = "SELECT SUM(12 / customer) FROM orders"

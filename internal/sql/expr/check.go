@@ -159,6 +159,9 @@ func (c *checker) checkNode(e syntax.Expr) *Node {
 		return c.isBoolean(e)
 	case *syntax.JSONText:
 		x, keepsSpaces := c.check(e.X), c.pg.Removes(function.CompactJSON)
+		if x.Origin == JSON && selectsFirstElement(e) {
+			c.pg.Remains(function.ScalarElement)
+		}
 		return c.asRewritten(func() *Node { return c.jsonText(e, x, keepsSpaces) })
 	case *syntax.Filtered:
 		return c.filtered(e)

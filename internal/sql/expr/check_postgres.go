@@ -96,6 +96,16 @@ func (c *checker) jsonText(e *syntax.JSONText, x *Node, keepsSpaces bool) *Node 
 	})
 }
 
+// selectsFirstElement reports whether the path of ->> has the index 0.
+func selectsFirstElement(e *syntax.JSONText) bool {
+	for _, step := range e.Path {
+		if n, err := strconv.Atoi(step.Text); err == nil && n == 0 && step.Kind != types.String {
+			return true
+		}
+	}
+	return false
+}
+
 // filtered checks an aggregate with FILTER. The other rows reach the aggregate as NULL, so it must be one that skips NULL.
 func (c *checker) filtered(e *syntax.Filtered) *Node {
 	call := *e.Call

@@ -43,6 +43,7 @@ const (
 	TimeText      Difference = "the text of a time can have another form or zone"
 	NumericScale  Difference = "a number has all the digits of its DECIMAL type, which shows in its text and in the last digits of a quotient"
 	TextLimit     Difference = "a CAST to VARCHAR(n) does not shorten a text"
+	ScalarElement Difference = "element 0 of a jsonb value that is no array or object is NULL, and not that value"
 	NestedValues  Difference = "arrays are indexed, ordered and converted by other rules"
 )
 

@@ -168,6 +168,9 @@ func mismatch(f *Function, args []Arg) error {
 	for _, arg := range args {
 		given = append(given, arg.Type.String())
 	}
+	if (f.Name == "+" || f.Name == "-") && len(args) == 2 && args[0].Type.Kind == types.Date && args[1].Type.Numeric() {
+		return fmt.Errorf("the operator %s does not apply to %s; write DATEADD(DAYS, n, date)", f.Name, strings.Join(given, " and "))
+	}
 	if f.Category == operatorCategory {
 		return fmt.Errorf("the operator %s does not apply to %s; convert with CAST", f.Name, strings.Join(given, " and "))
 	}
@@ -181,7 +184,8 @@ func mismatch(f *Function, args []Arg) error {
 func equivalent(name string) string {
 	return map[string]string{
 		"NOW":       "FROM_UNIXTIME(UNIX_TIMESTAMP())",
-		"TO_CHAR":   "FORMAT_TIMESTAMP(time, 'yyyy-MM-dd HH:mm:ss'), which has Java's patterns",
+		"TO_CHAR":   "FORMAT_TIMESTAMP(time, 'yyyy-MM-dd HH:mm:ss'), which has Java's patterns, or for a number CAST(ROUND(n, 2) AS STRING)",
+		"SUBSTR":    "SUBSTRING(text, start, length)",
 		"ARRAY_AGG": "COLLECT_LIST(value), which keeps up to 1000 values",
 	}[name]
 }

@@ -19,6 +19,9 @@ type Database struct {
 	Collation expr.Collation `json:"collation,omitempty"`
 	// Origins has those that are not empty, by the name of their column.
 	Origins map[string]expr.Origin `json:"origins,omitempty"`
+	// LacksRows and LacksColumns say that the source had a feed.Omission of that kind when it was captured.
+	LacksRows    bool `json:"lacksRows,omitempty"`
+	LacksColumns bool `json:"lacksColumns,omitempty"`
 }
 
 func (d *Database) add(column string, o expr.Origin) {
@@ -52,6 +55,10 @@ func (p *planner) describeCaptured(r, old *Relation, source *feed.Table) error {
 		}
 	}
 	r.Database.Collation = collationOf(source.Collations)
+	for _, o := range source.Omissions {
+		r.Database.LacksRows = r.Database.LacksRows || o.Column == ""
+		r.Database.LacksColumns = r.Database.LacksColumns || o.Column != ""
+	}
 	if r.postgres() && truncated != nil {
 		p.warn(fmt.Sprintf("The times in %s lose their digits below a millisecond.", strings.Join(truncated, ", ")))
 	}

@@ -99,7 +99,7 @@ func (p *planner) chooseSemantics(q *syntax.Query) error {
 	p.pg = pg
 	for _, name := range names {
 		if r := p.catalog.Relation(name); r != nil {
-			p.compareSource(r)
+			p.compareSource(r, selectsAll(q))
 		}
 	}
 	return nil
@@ -126,9 +126,22 @@ func (p *planner) followsDatabase(names []string) bool {
 	return true
 }
 
+// selectsAll reports whether a query or one of its subqueries has a * among its items.
+func selectsAll(q *syntax.Query) bool {
+	return q != nil && (slices.ContainsFunc(q.Items, func(item syntax.Item) bool { return item.Star }) ||
+		selectsAll(q.From.Query) || slices.ContainsFunc(q.Union, selectsAll) ||
+		slices.ContainsFunc(q.Joins, func(j syntax.Join) bool { return selectsAll(j.Source.Query) }))
+}
+
 // compareSource notes what a source means for the comparison with PostgreSQL.
-func (p *planner) compareSource(r *Relation) {
+func (p *planner) compareSource(r *Relation, allColumns bool) {
 	pg, name := p.pg, syntax.FormatName(r.Name)
+	if r.Database.LacksRows {
+		pg.Remains(function.Difference(name + " was captured without the rows of its inheritance children"))
+	}
+	if r.Database.LacksColumns && allColumns {
+		pg.Remains(function.Difference(name + " was captured without a generated column"))
+	}
 	if d := r.Database; d.Collation != "" {
 		if pg.Collation != "" && pg.Collation != d.Collation {
 			pg.Collation = expr.OtherCollation

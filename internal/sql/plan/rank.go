@@ -27,6 +27,17 @@ func (r *rankOp) lower(p *planner, need []int, previous bool) *pipe {
 	return l.add(&Step{Rank: step}, append(slices.Clone(l.ids), r.number))
 }
 
+// numbering returns a text that is equal for two calls of ROW_NUMBER that number rows alike. NULLS LAST is the default,
+// except with the semantics postgres.
+func (p *planner) numbering(call *syntax.Call) string {
+	plain, over := *call, *call.Over
+	plain.Over, over.OrderBy = &over, slices.Clone(over.OrderBy)
+	for i := range over.OrderBy {
+		over.OrderBy[i].NullsLast = over.OrderBy[i].NullsLast && p.pg.On()
+	}
+	return syntax.Format(&plain)
+}
+
 // rowNumber returns the column of ROW_NUMBER() OVER (...), of which a query has one.
 func (b *builder) rowNumber(call *syntax.Call) (*expr.Node, error) {
 	p := b.p
@@ -35,7 +46,7 @@ func (b *builder) rowNumber(call *syntax.Call) (*expr.Node, error) {
 		return nil, syntax.Errorf(call, "ROW_NUMBER takes no arguments")
 	case len(call.Over.PartitionBy)+len(call.Over.OrderBy) > maxKeys:
 		return nil, syntax.Errorf(call, "OVER can have at most %d expressions", maxKeys)
-	case b.rank != nil && syntax.Format(b.rank.call) != syntax.Format(call):
+	case b.rank != nil && p.numbering(b.rank.call) != p.numbering(call):
 		return nil, syntax.Errorf(call, "a query can number its rows in one way only: use a subquery for the other")
 	case b.rank != nil:
 		return p.ref(b.rank.number), nil

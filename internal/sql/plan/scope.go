@@ -109,7 +109,7 @@ func (s *scope) Replace(e syntax.Expr) (*expr.Node, error) {
 	switch {
 	case call.Over != nil:
 		return nil, syntax.Errorf(call, "OVER is only for ROW_NUMBER(), in SELECT and QUALIFY: write QUALIFY ROW_NUMBER() OVER (...) <= n; "+
-			"for an aggregate of each partition, GROUP BY in a subquery, and JOIN that")
+			"for an aggregate of each partition, GROUP BY in a subquery, and JOIN that; an aggregate of all rows needs a query of its own")
 	case kind == function.TableKind:
 		return nil, syntax.Errorf(call, "the table function %s cannot be used in %s: select it in a subquery", call.Name, s.clause)
 	}

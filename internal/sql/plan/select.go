@@ -238,7 +238,8 @@ func (b *builder) finish(orderBy []syntax.Order) (*selection, error) {
 	s.flow = b.flow
 	if q.Distinct {
 		if p.mode != History {
-			return nil, syntax.Errorf(q, "DISTINCT is for queries without EMIT; to drop repeats from a stream, write QUALIFY ROW_NUMBER() OVER (PARTITION BY ...) = 1")
+			return nil, syntax.Errorf(q, "DISTINCT is for queries without EMIT; to drop repeats from a stream, write QUALIFY ROW_NUMBER() OVER (PARTITION BY ...) = 1; "+
+				"for a table's distinct values, write SELECT a, COUNT(*) AS n FROM t GROUP BY a HAVING COUNT(*) > 0")
 		}
 		p.settle(&s.flow)
 		// A stream's record without a value would delete an equal row. No such record passes a filter.

@@ -58,6 +58,8 @@ type Losses struct {
 	Placeholders int64 `json:"placeholders,omitempty"`
 	// Undecodable includes the records with a bad timestamp, and is 0 in a query with a dead-letter topic.
 	Undecodable int64 `json:"undecodable,omitempty"`
+	// Failed counts exec.ExpressionFailed. It is 0 unless the query has the semantics postgres, in which NULL is no result.
+	Failed int64 `json:"failed,omitempty"`
 }
 
 // Max returns the higher value of each count.
@@ -76,6 +78,7 @@ func (l Losses) Max(o Losses) Losses {
 		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered),
 		Compacted:         max(l.Compacted, o.Compacted),
 		Undecodable:       max(l.Undecodable, o.Undecodable),
+		Failed:            max(l.Failed, o.Failed),
 		Merged:            max(l.Merged, o.Merged),
 		Placeholders:      max(l.Placeholders, o.Placeholders),
 	}
@@ -100,6 +103,9 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 		}
 		if p != nil && p.Settings.DeadLetterTopic == "" {
 			sum.Undecodable += counters[exec.Undecodable] + counters[exec.BadTimestamp]
+		}
+		if p != nil && p.Postgres() {
+			sum.Failed += counters[exec.ExpressionFailed]
 		}
 		if windows {
 			sum.Late += exec.LateRows(p, stage, &counters, &own)
