@@ -156,7 +156,7 @@ var ReaderCauses = []CauseInfo{
 		"Make the producer commit or abort its transaction, or stop it and let the transaction time out.",
 	},
 	{
-		Unassigned, "A group that assigns its own partitions ignores added ones (check `flows`).",
+		Unassigned, "A group that assigns its own partitions ignores added ones (check `flows`, or `lag` with a limit).",
 		"Assign the added partitions to a consumer, or restart the consumers so that they find them. " + ifIntended,
 	},
 	{NoConsumer, "There is no member, subscription or recent receive.", "Start the consumers, or delete what is no longer used. " + ifIntended},

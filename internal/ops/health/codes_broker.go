@@ -91,7 +91,7 @@ var brokerCodes = []Entry{
 	{
 		MemoryFull, on(Node), "memory", Critical, stopped,
 		"The node uses more than `memory.refuse-above`.",
-		"Raise memory.refuse-above, give the node more memory, or reduce its connections and jobs.",
+		"Raise memory.refuse-above, give the node more memory, or reduce its connections, jobs and delayed messages.",
 	},
 	{
 		JobsSuspended, on(Node), "memory", Warning, risk,

@@ -17,7 +17,7 @@ import (
 
 func observeFlows(ctx context.Context, c *round) (string, error) {
 	hasExchange, hasQuery := c.unroutable(), c.queryReaders()
-	hasGroup := c.unassignedPartitions()
+	hasGroup := c.unassignedPartitions("flows")
 	err := cmp.Or(c.queueFlows(ctx), c.removals(), c.addDeletions(ctx))
 	hasSink, failed := c.sinkReaders(ctx)
 	if err = cmp.Or(err, failed); err != nil {

@@ -70,6 +70,9 @@ func observeLag(ctx context.Context, c *round) (string, error) {
 			c.Readers = append(c.Readers, r)
 		}
 	}
+	if c.MaxLag != nil && !c.Wants("flows") { // a script that gives a limit asks about all of a group's lag
+		c.unassignedPartitions("lag")
+	}
 	if c.MaxLag != nil {
 		return fmt.Sprintf("no group is %s behind", *c.MaxLag), nil
 	}
@@ -147,7 +150,7 @@ func (c *round) groupLosses(g *ops.Group) {
 
 // unassignedPartitions adds the groups that assign their own partitions, and leave records in added ones. It reports
 // whether the request selects any group. If the groups are unknown, the check lag says so.
-func (c *round) unassignedPartitions() (found bool) {
+func (c *round) unassignedPartitions(check string) (found bool) {
 	groups, _ := c.groups()
 	for i := range groups {
 		g := &groups[i]
@@ -166,7 +169,7 @@ func (c *round) unassignedPartitions() (found bool) {
 		}
 		x := condition(health.ReaderBehind, groupObject(g.GroupID), "%q is %s behind (lag %d) in added partitions, where it has never committed",
 			g.GroupID, oldest.Behind.Round(time.Second), waiting)
-		x.Cause, x.Check, x.Amount = health.Unassigned, "flows", int64(oldest.Behind)
+		x.Cause, x.Check, x.Amount = health.Unassigned, check, int64(oldest.Behind)
 		x.Evidence = []health.Fact{{Name: "partition", Value: oldest.Name(), Topic: oldest.Topic}}
 		c.Delays = append(c.Delays, health.Delay{Condition: x, For: oldest.Behind})
 	}
