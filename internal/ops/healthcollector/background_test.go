@@ -28,8 +28,8 @@ var unwatched = map[string]string{
 	"bridge/job": "each kind of job has a check", "bridge/link": "each kind of link has a check", "bridge/secret": "a library",
 	"ops/tracing": "it moves no messages", "Tracer": "it moves no messages",
 	"Logger": "it serves requests", "Audit": "it serves requests", "Calls": "it serves requests", "AMQP": "it serves requests",
-	"Searches": "it serves requests",
-	"Meter":    "it only measures", "Sampler": "it only measures", "Monitor": "it only measures",
+	"Searches": "it serves requests", "Diagnostics": "it serves requests",
+	"Meter": "it only measures", "Sampler": "it only measures", "Monitor": "it only measures",
 }
 
 // backgroundWork matches the declaration of a kind of job, or of something that the server runs until it stops.

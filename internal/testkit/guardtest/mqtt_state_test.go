@@ -87,7 +87,7 @@ func TestARetainedMessageWaitsDuringAnAlarm(t *testing.T) {
 	n := start(t)
 	publishers := map[string]*net.TCPConn{"new": n.connect(&mqttProtocol, root), "replaced": n.connect(&mqttProtocol, root)}
 	n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/amq.topic/q/"+topic, `{"routing_key":"replaced"}`), "201 ")
-	n.ask(&mqttProtocol, publishers["replaced"], mqttPublish("replaced", "old", true))
+	n.ask(&mqttProtocol, n.connect(&mqttProtocol, root), mqttPublish("replaced", "old", true))
 	setLimit := func(limit string) {
 		if err := n.Set("memory.refuse-above", limit); err != nil {
 			t.Fatal(err)
