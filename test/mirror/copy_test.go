@@ -120,7 +120,10 @@ func TestCopySurvivesFaults(t *testing.T) {
 				problems := strings.Join(target.status().Problems, "; ")
 				return unless(strings.Contains(problems, "closed the connection"), "the status does not show the cut: %s", problems)
 			})
-			target.refuses(name+": ", "check mirrors")
+			await(t, func() string { // a round that began before the cut may have cleared that problem
+				report, _, code := target.CLI("", "check", "mirrors")
+				return unless(code != 0 && strings.Contains(report, name+": "), "health does not show the cut: %s", report)
+			})
 			target.Kill()
 			link.set(false)
 			target.Restart()
