@@ -33,7 +33,7 @@ type tally struct{ equal, warned, refused, unanswered int }
 
 // TestAnswersEqualPostgreSQL sends the same generated queries to both sides. With the semantics postgres, each must give
 // PostgreSQL's answer, be refused, or warn.
-func TestAnswersEqualPostgreSQL(t *testing.T) {
+func TestAnswersEqualPostgreSQL(t *testing.T) { //nolint:tparallel // the seeds add to one tally, which is judged after them
 	t.Parallel()
 	server, total := startOracle(t), new(tally)
 	for seed := *firstSeed; seed < *firstSeed+*oracleSeeds; seed++ {

@@ -1,7 +1,10 @@
 package mqtt
 
 import (
+	"io"
 	"math"
+	"net"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -80,15 +83,20 @@ func TestQoS2IsNotRepeatedAtAnotherNode(t *testing.T) {
 
 // The connection ends while the messages are being synced, so no PUBREC is sent.
 func TestACutMarksWhatTheQueuesHave(t *testing.T) {
-	n := start(t)
-	s := n.connect("s").subscribe("t", 1)
-	p := n.connectWith(persistent(wire.V5))
-	p.send(msg("t", "a", 2))
-	p.Close()
-	s.receive("a")
-	session := n.claim()
-	if _, repeated := session.Receive(1, []byte("t"), []byte("a")); !repeated {
-		t.Error("only the deduplication key, which expires, would hold a resend back")
+	n, all := start(t), slices.Repeat([]wire.Publish{msg("t", "a", 2)}, 50)
+	n.bindQueue("q", "t", nil, nil)
+	for range 20 { // the end races with the sync
+		p := n.connectWith(wire.Connect{ClientID: []byte("p"), CleanStart: true, Properties: lasting()})
+		p.send(all...)
+		p.Conn.(*net.TCPConn).CloseWrite()
+		io.Copy(io.Discard, p)
+		session := n.claim()
+		for i := range all {
+			if _, repeated := session.Receive(uint16(i+1), []byte("t"), []byte("a")); !repeated {
+				t.Fatalf("only its deduplication key, which expires, would hold a resend of message %d back", i+1)
+			}
+		}
+		session.End(0, false, func() {})
 	}
 }
 
