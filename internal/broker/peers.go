@@ -90,6 +90,9 @@ func (b *Broker) HandOver(id record.ShardID, to record.NodeID, done func(error))
 // SetForwarding is shard.Node.SetForwarding.
 func (b *Broker) SetForwarding(forwards bool) { b.node.SetForwarding(forwards) }
 
+// SetAlarmedNodes is shard.Node.SetAlarmedNodes.
+func (b *Broker) SetAlarmedNodes(nodes []record.NodeID) { b.node.SetAlarmedNodes(nodes) }
+
 // SetSheddingNodes is shard.Node.SetSheddingNodes.
 func (b *Broker) SetSheddingNodes(nodes []record.NodeID) { b.node.SetSheddingNodes(nodes) }
 

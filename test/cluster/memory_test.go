@@ -112,8 +112,9 @@ func TestOtherNodesTakeOverFromAMemoryAlarm(t *testing.T) {
 		}
 	}
 
-	raiseAlarm(1)
 	raiseAlarm(3)
+	until(t, servers[1], "led by node 1", func(s *status) bool { return s.Nodes[0].Leads == s.Nodes[0].Keeps })
+	raiseAlarm(1)
 	for id, s := range servers {
 		eventually(t, fmt.Sprintf("node %d refuses messages", id), func() bool {
 			out, _, _ := s.CLI("", "health")
@@ -122,7 +123,15 @@ func TestOtherNodesTakeOverFromAMemoryAlarm(t *testing.T) {
 	}
 	check(t, channelAt(t, servers[2]).Publish("", "jobs-0", false, false, amqp.Publishing{Body: []byte("held")}))
 	command(t, servers[3], "", "config", "set", "memory.refuse-above", "60%")
-	if d := next(t, deliveries[0]); string(d.Body) != "held" {
-		t.Errorf("the consumer gets %q", d.Body)
+	// Node 3 has room now, but node 1 keeps its shards for a while, and would refuse these messages.
+	eventually(t, "node 3 accepts messages", func() bool { return storeMetric(t, servers[3], "polylog_memory_low") == 0 })
+	publisher := channelAt(t, servers[3])
+	for i := 1; i < queues; i++ {
+		check(t, publisher.Publish("", "jobs-"+strconv.Itoa(i), false, false, amqp.Publishing{Body: []byte("held")}))
+	}
+	for i := range queues {
+		if d := next(t, deliveries[i]); string(d.Body) != "held" {
+			t.Errorf("queue %d delivers %q", i, d.Body)
+		}
 	}
 }

@@ -2,8 +2,8 @@ package shard
 
 import (
 	"fmt"
+	"time"
 
-	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -32,6 +32,11 @@ type Health struct {
 	// FollowersFull means that a shard which this node leads refuses records, because too few of its
 	// voters have disk space.
 	FollowersFull bool
+	// LeaderLowOnMemory means that another node leads a data shard although it has a memory alarm.
+	LeaderLowOnMemory bool
+
+	// exhaustedAt is when the cached health first saw Memory.Exhausted (clock.Mono).
+	exhaustedAt time.Duration
 }
 
 func (h *Health) ownDiskRefuses() bool { return h.State == store.DiskFull && !h.Forwards }
@@ -75,19 +80,6 @@ func (n *Node) Health() Health {
 	}
 	n.addFullDisks(&h)
 	h.ForwardsForMemory = h.Memory.Exhausted() && n.forwarding.Load() && !n.leadsAny()
+	h.LeaderLowOnMemory = n.anyLeaderAlarmed()
 	return h
-}
-
-// SetForwarding says whether other nodes have the memory that this one lacks. Once they lead its shards, this node then
-// accepts records again. Its replicas receive them anyway, and the memory budget bounds the requests in flight.
-func (n *Node) SetForwarding(forwards bool) { n.forwarding.Store(forwards) }
-
-// leadsAny reports whether this node leads a data shard.
-func (n *Node) leadsAny() bool {
-	for _, s := range atomicptr.Load(&n.shards).byID {
-		if s.Leads() {
-			return true
-		}
-	}
-	return false
 }

@@ -29,7 +29,11 @@ func newHealthCache(c clock.Clock, refresh func() Health) *healthCache {
 func (k *healthCache) get() *Health {
 	now, asked := int64(k.clock.Mono()), k.refreshedAt.Load()
 	if time.Duration(now-asked) >= maxHealthAge && k.refreshedAt.CompareAndSwap(asked, now) {
-		h := k.refresh()
+		h, last := k.refresh(), atomicptr.Load(&k.last)
+		h.exhaustedAt = time.Duration(now)
+		if last.Memory.Exhausted() {
+			h.exhaustedAt = last.exhaustedAt
+		}
 		atomicptr.Store(&k.last, &h)
 	}
 	return atomicptr.Load(&k.last)

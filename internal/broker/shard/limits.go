@@ -25,6 +25,8 @@ const (
 	// maxHealthAge is the maximum age of the cached health. It is far shorter than the time
 	// that producers need to fill the store's reserved disk space.
 	maxHealthAge = 10 * time.Millisecond
+	// alarmSpreadTime is how long the other nodes may take to learn of a memory alarm: three status reports.
+	alarmSpreadTime = 3 * time.Second
 
 	// ResendDelay is the retry delay for a command that a shard did not accept.
 	ResendDelay = 100 * time.Millisecond

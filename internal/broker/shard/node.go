@@ -82,6 +82,7 @@ type Node struct {
 	announcing    atomic.Bool  // set while the timer of startAnnouncing runs
 	fullNodes     atomicptr.Pointer[[]record.NodeID]
 	forwarding    atomic.Bool
+	alarmedNodes  atomicptr.Pointer[[]record.NodeID]
 	sheddingNodes atomicptr.Pointer[[]record.NodeID]
 	randMu        sync.Mutex
 	level         featureLevel

@@ -153,7 +153,7 @@ func (m *Member) proposeRemote(v *remoteProposalQueue, f *forwardedCommand) {
 		if !p.decodePublish(&f.pub) {
 			return
 		}
-		if err := m.appendRefusal(); err != nil {
+		if err := m.forwardedRefusal(); err != nil {
 			p.refusal = refusalOf(err)
 		} else if v.resultsFrom != 0 && m.node.lacksDedupKeys(&p.pub.conds) { // the sender cannot count them
 			p.refusal = refusedLate

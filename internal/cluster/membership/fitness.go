@@ -78,15 +78,20 @@ func (m *Manager) judge(s *member.Snapshot, reaches []record.NodeID) (reported f
 	return v
 }
 
-// watchShedding tells the broker which other nodes have shed their clients.
-func (m *Manager) watchShedding() {
-	var shedding []record.NodeID
+// watchVerdicts tells the broker which other nodes have shed their clients, and which have a memory alarm.
+func (m *Manager) watchVerdicts() {
+	var shedding, alarmed []record.NodeID
 	for _, id := range m.peerIDs {
-		if !m.reports.lastVerdict(id).Serves() {
+		v := m.reports.lastVerdict(id)
+		if !v.Serves() {
 			shedding = append(shedding, id)
+		}
+		if v.Has(fitness.MemoryAlarm) {
+			alarmed = append(alarmed, id)
 		}
 	}
 	m.broker.SetSheddingNodes(shedding)
+	m.broker.SetAlarmedNodes(alarmed)
 }
 
 func (m *Manager) logVerdict(before, now fitness.Verdict) {

@@ -62,6 +62,8 @@ type Broker interface {
 	SetFullNodes(nodes []record.NodeID)
 	// SetForwarding says whether the node passes writes on to the other nodes although it lacks memory.
 	SetForwarding(forwards bool)
+	// SetAlarmedNodes names the other nodes that have a memory alarm.
+	SetAlarmedNodes(nodes []record.NodeID)
 	// SetSheddingNodes names the other nodes that are unfit to serve.
 	SetSheddingNodes(nodes []record.NodeID)
 	// BucketUnreachable reports whether this node cannot upload to the cluster's object storage.
@@ -393,7 +395,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	}
 	m.watchNodes(s)
 	m.watchDisks(s)
-	m.watchShedding()
+	m.watchVerdicts()
 	if s.Size() <= member.Replicas || m.env.since(m.examined) >= reportEvery {
 		status := m.status(s)
 		m.logFindings(&status)

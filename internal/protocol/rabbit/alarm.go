@@ -152,6 +152,9 @@ func (s *Server) blockedBy() string {
 	if low := health.Low(); low != nil {
 		return "low on " + strings.Join(low, " & ")
 	}
+	if health.LeaderLowOnMemory { // that node would refuse a batch when later ones are already on their way
+		return "low on memory"
+	}
 	if s.opts.Broker.Metadata.CutOff() {
 		return "no contact with a majority of the cluster"
 	}
