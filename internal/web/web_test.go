@@ -3,10 +3,12 @@ package web_test
 import (
 	"encoding/json"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -104,5 +106,15 @@ func TestRecovering(t *testing.T) {
 	}
 	if err := json.Unmarshal([]byte(body), &n); err != nil || status != 200 || n.State != "starting" || n.Disk != nil {
 		t.Errorf("/v1/node: %d %s (%v)", status, body, err)
+	}
+}
+
+func TestConsoleLinksToTheManualOnlyIfThereIsOne(t *testing.T) {
+	s := start(t)
+	for name, pages := range map[string]fs.FS{"with a manual": fstest.MapFS{}, "without": nil} {
+		_, page := get(t, web.WithManual(pages, "v1", web.New(s)), "/nothing")
+		if !strings.Contains(page, "Light or dark") || strings.Contains(page, `href="manual/`) != (pages != nil) {
+			t.Errorf("%s, the page is:\n%s", name, page)
+		}
 	}
 }

@@ -2,7 +2,9 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 
@@ -67,6 +69,24 @@ var helpPages = map[string]string{
 	"quotas":      "manual/reference/kafka.html#cluster-and-administration",
 	"vhosts":      "manual/start/concepts.html#what-you-create",
 }
+
+// noManual is the key that marks the context of a request to a server without a manual.
+type noManual struct{}
+
+// WithoutManual makes the console behind h leave out its links to the manual.
+func WithoutManual(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), noManual{}, true)))
+	})
+}
+
+func (q *request) hasManual() bool { return q.Context().Value(noManual{}) == nil }
+
+// HasManual reports whether the page may link to the manual.
+func (f *frame) HasManual() bool { return f.q.hasManual() }
+
+// HasManual reports whether the finding may link to the manual.
+func (f *finding) HasManual() bool { return f.q.hasManual() }
 
 // Help returns the address of the page's explanation.
 func (f *frame) Help() string { return cmp.Or(helpPages[f.page], "manual/") }
