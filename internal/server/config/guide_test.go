@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,6 +38,9 @@ func TestGuide(t *testing.T) {
 	}
 }
 
+// listenerRules matches the end of each listener's help text. The page states those rules once, under "Listening".
+var listenerRules = regexp.MustCompile(`; empty disables (it|them), port 0 takes a free one.*`)
+
 // settingsTables has a table for each prefix. Settings with the same default and meaning, such as
 // the listeners' certificates, share a row among those that have no prefix.
 func settingsTables() string {
@@ -48,7 +52,7 @@ func settingsTables() string {
 		if value != "" {
 			value = "`" + value + "`"
 		}
-		row := value + " | " + s.doc
+		row := value + " | " + listenerRules.ReplaceAllString(s.doc, "")
 		if keys[row] == nil {
 			rows = append(rows, row)
 		}
