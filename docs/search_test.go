@@ -58,8 +58,8 @@ func TestQuestionsFindTheirSections(t *testing.T) {
 			t.Errorf("%q finds %v, want one of %v", question, hits, answers)
 		}
 	}
-	if asked < 20 {
-		t.Errorf("read %d questions, want at least 20", asked)
+	if asked < 30 {
+		t.Errorf("read %d questions, want at least 30", asked)
 	}
 }
 

@@ -46,15 +46,13 @@ type section struct {
 
 func (s *section) isRow() bool { return s.level == 0 }
 
-// anchored appends the section's anchor to a name or address of its page, unless the section is the first.
-func (s *section) anchored(page string) string {
+// name returns the page's name with the section's anchor. The first section has the page's name.
+func (s *section) name() string {
 	if s == s.page.sections[0] {
-		return page
+		return s.page.name
 	}
-	return page + "#" + s.anchor
+	return s.page.name + "#" + s.anchor
 }
-
-func (s *section) name() string { return s.anchored(s.page.name) }
 
 // fullTitle returns the section's title after that of its page.
 func (s *section) fullTitle() string {
@@ -72,7 +70,7 @@ type pageParser struct {
 	// current is the section of the last heading, whose text starts at source[start].
 	current *section
 	start   int
-	// taken has the values of anchorOf.
+	// anchorOf has the anchor of each heading, and taken the anchors of all headings and rows.
 	anchorOf map[ast.Node]string
 	taken    map[string]bool
 }
@@ -124,7 +122,7 @@ func descendants(parent ast.Node) (all []ast.Node) {
 func (p *pageParser) reserveAnchors(nodes []ast.Node) {
 	for _, node := range nodes {
 		if node.Kind() == ast.KindHeading {
-			p.addAnchor(node, slug(p.plain(node)))
+			p.anchorOf[node] = p.addAnchor(node, slug(p.plain(node)))
 		}
 	}
 }
@@ -184,7 +182,7 @@ func (p *pageParser) addAnchor(node ast.Node, wanted string) string {
 	for n := 1; p.taken[anchor]; n++ {
 		anchor = fmt.Sprint(wanted, "-", n)
 	}
-	p.anchorOf[node], p.taken[anchor] = anchor, true
+	p.taken[anchor] = true
 	node.SetAttributeString("id", []byte(anchor))
 	return anchor
 }
