@@ -55,6 +55,7 @@ func (d *dispatcher) transferDead() {
 		moves: map[record.ShardID]*move{},
 		own:   &move{source: d.part.ID(), settles: true, counted: d.q.state.Accounting()},
 	}
+	var read readBuffer
 	total := 0
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
 		if d.Set().Settled(dead.Offset) { // a client has deleted it just as it was dead-lettered, and the log may lack it by now
@@ -63,7 +64,7 @@ func (d *dispatcher) transferDead() {
 			t.deliveries = append(t.deliveries, lease.Delivery{Outcome: removal.Dropped})
 			continue
 		}
-		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
+		rec, err := d.queue.readOne(&read, dead.Offset)
 		if err != nil {
 			if len(t.deaths) == 0 { // otherwise the next transfer starts with this record
 				d.deadReadFailed(dead.Offset, err)
@@ -79,7 +80,7 @@ func (d *dispatcher) transferDead() {
 			break
 		}
 	}
-	d.deadRead.release()
+	read.release()
 	if len(t.deaths) == 0 {
 		return
 	}

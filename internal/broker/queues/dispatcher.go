@@ -33,9 +33,8 @@ type dispatcher struct {
 	attempts   receiveAttempts // nil until first needed
 	reads      []readBuffer    // by priority
 	readAhead  readAhead       // reads ahead for one of the buffers in d.reads
-	redelivery readBuffer      // for records that were requeued
+	redelivery *readBuffer     // for records that were requeued; nil while there are none
 	earlier    []readBuffer    // former contents of d.redelivery, the oldest first
-	deadRead   readBuffer      // for dead letters
 	failures   readFailures
 	// transferring is set during a dead-letter transfer. deadRouter routes the
 	// dead letters; deadWaiters wait for their arrival.

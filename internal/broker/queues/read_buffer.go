@@ -90,7 +90,10 @@ func (d *dispatcher) releaseBuffers() {
 	if d.reads != nil {
 		d.q.spareReads, d.reads = d.reads, nil
 	}
-	d.redelivery.release()
+	if d.redelivery != nil {
+		d.redelivery.release()
+		d.redelivery = nil
+	}
 	for i := range d.earlier {
 		d.earlier[i].release()
 	}
@@ -109,7 +112,10 @@ func (d *dispatcher) releaseSpent(w lease.Want, f *bufferedRecord) {
 // bufferFor returns the read buffer that serves a Want.
 func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	if w.Exact {
-		return &d.redelivery
+		if d.redelivery == nil {
+			d.redelivery = new(readBuffer)
+		}
+		return d.redelivery
 	}
 	if d.reads == nil {
 		d.reads, d.q.spareReads = d.q.spareReads, nil
@@ -146,7 +152,7 @@ func (d *dispatcher) keepRedelivery() {
 	if len(d.redelivery.records) == 0 || d.redelivery.arena != nil { // the size of decompressed records is unknown
 		return
 	}
-	d.earlier, d.redelivery = append(d.earlier, d.redelivery), readBuffer{}
+	d.earlier, *d.redelivery = append(d.earlier, *d.redelivery), readBuffer{}
 	size := 0
 	for i := range d.earlier {
 		size += d.earlier[i].res.Size

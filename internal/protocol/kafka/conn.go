@@ -94,7 +94,8 @@ var (
 )
 
 // Serve runs until the connection closes.
-func (c *conn) Serve() {
+func (c *conn) Serve(ended func()) {
+	defer ended()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)

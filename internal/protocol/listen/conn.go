@@ -17,16 +17,17 @@ import (
 
 // Conn is a connection of a protocol.
 type Conn interface {
-	// Serve serves the connection until it ends, and closes the socket.
-	Serve()
-	// Drain makes Serve return once the requests in flight are answered. Any goroutine
+	// Serve serves the connection until it ends, closes the socket and calls ended. It may return
+	// earlier, and go on in another goroutine, so that an idle connection needs none.
+	Serve(ended func())
+	// Drain ends the connection once the requests in flight are answered. Any goroutine
 	// may call it, even before Serve.
 	Drain()
 	// Shed tells the client, as far as the protocol can, that it must go to another node, and
-	// makes Serve return. It must not block, nor wait for the broker before it tells the client.
+	// ends the connection. It must not block, nor wait for the broker before it tells the client.
 	// Any goroutine may call it, even before Serve. Abort follows after shedTime.
 	Shed(why error)
-	// Abort makes Serve return at once. Any goroutine may call it.
+	// Abort ends the connection at once. Any goroutine may call it.
 	Abort()
 }
 
@@ -105,29 +106,34 @@ func (g *Gate[C]) admit(nc net.Conn, open func(net.Conn) C, port *Port, leave fu
 }
 
 func (g *Gate[C]) serve(nc net.Conn, open func(net.Conn) C, port *Port, leave func()) {
-	defer g.running.Done()
-	defer leave()
-	defer g.unregister(nc)
 	stopWatching, refusal := port.watch(func(ended *period) { g.shed(nc, ended.cause()) })
+	ended := func() {
+		stopWatching()
+		g.unregister(nc)
+		leave()
+		g.running.Done()
+	}
 	if refusal != nil {
 		Sever(nc)
 		_ = nc.Close()
+		ended()
 		return
 	}
-	defer stopWatching()
 	ready, lacking, err := establish(nc)
 	if err != nil {
 		if !g.stopping() && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // do not log port probes and shed clients
 			g.log.Info("refusing a client: no "+lacking, "client", nc.RemoteAddr().String(), "error", err)
 		}
 		_ = nc.Close()
+		ended()
 		return
 	}
 	if c := open(ready); g.register(nc, c) {
-		c.Serve()
+		c.Serve(ended)
 		return
 	}
 	_ = ready.Close()
+	ended()
 }
 
 // establish runs the handshakes, and returns the connection for the protocol. With an error it

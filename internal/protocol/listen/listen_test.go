@@ -24,7 +24,8 @@ type echo struct {
 	once  sync.Once
 }
 
-func (e *echo) Serve() {
+func (e *echo) Serve(ended func()) {
+	defer ended()
 	_, _ = io.Copy(e.nc, e.nc)
 	if e.deaf {
 		<-e.stuck

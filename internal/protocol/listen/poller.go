@@ -33,12 +33,15 @@ func NewPoller(n int) *Poller {
 // The argument alone is true if each recent poll had only one ready socket. The poller then
 // saves no goroutine wake-ups, so the connection is better served by its own goroutine, which
 // is allowed to block.
-func (p *Poller) Watch(s *Socket, handle func(b []byte, alone bool) bool) *Watch {
+//
+// returned is called when the poller hands the socket back, and must not block. That happens when handle
+// returns false, or when the poller's read hits EOF or an error, which the owner's next read will see too.
+func (p *Poller) Watch(s *Socket, handle func(b []byte, alone bool) bool, returned func()) *Watch {
 	if s == nil || len(p.loops) == 0 {
 		return nil
 	}
 	r := p.loops[int(p.next.Add(1))%len(p.loops)]
-	w := &Watch{loop: r, socket: s, handle: handle, returned: make(chan struct{}, 1)}
+	w := &Watch{loop: r, socket: s, handle: handle, returned: returned}
 	if !r.register(w) {
 		return nil
 	}
@@ -58,7 +61,7 @@ type Watch struct {
 	id       uint64 // within the loop
 	socket   *Socket
 	handle   func(b []byte, alone bool) bool
-	returned chan struct{}
+	returned func()
 
 	mu   sync.Mutex // held while the poller reads
 	lent bool       // the socket is registered with epoll
@@ -69,27 +72,20 @@ type Watch struct {
 func (w *Watch) Lend() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	select {
-	case <-w.returned: // discard a stale signal, sent just before the last Reclaim
-	default:
-	}
 	w.lent = w.loop.poll.add(w.socket, w.id) == nil
 	return w.lent
 }
 
-// Returned returns a channel that is signalled when the poller hands the socket back. That
-// happens when the handle function returns false, or when the poller's read hits EOF or an
-// error, which the owner's next read will see too.
-func (w *Watch) Returned() <-chan struct{} { return w.returned }
-
-// Reclaim takes the socket back from the poller. Once it returns, the handle function is not
-// running, and is not called again before the next Lend.
-func (w *Watch) Reclaim() {
+// Reclaim takes the socket back, and reports whether the poller still had it. Once it returns, the handle
+// function is not running, and is not called again before the next Lend.
+func (w *Watch) Reclaim() (wasLent bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.lent {
+	wasLent = w.lent
+	if wasLent {
 		w.deregisterLocked()
 	}
+	return wasLent
 }
 
 // deregisterLocked deregisters the socket, so that its data no longer wakes the poller.
@@ -112,7 +108,7 @@ func (w *Watch) read(buf []byte, ended, alone bool) {
 		switch {
 		case n > 0 && !w.handle(buf[:n], alone), err != nil, n == 0 && ended: // EOF may follow half a TLS record
 			w.deregisterLocked()
-			w.returned <- struct{}{}
+			w.returned()
 		case n == 0, n < len(buf) && !ended:
 			return
 		}

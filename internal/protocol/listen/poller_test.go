@@ -11,6 +11,7 @@ import (
 // watched is one end of a connection that a poller reads, with the bytes that the poller's
 // callback has received.
 type watched struct {
+	returned chan struct{}
 	*Watch
 	peer *net.TCPConn
 	own  net.Conn
@@ -36,7 +37,8 @@ func watch(t *testing.T, p *Poller) *watched {
 		t.Skip("sockets are read in another way here")
 	}
 	w := &watched{peer: peer.(*net.TCPConn), own: own, behind: make(chan struct{}, 1)}
-	w.Watch = p.Watch(s, w.takes)
+	w.returned = make(chan struct{}, 1)
+	w.Watch = p.Watch(s, w.takes, func() { signal(w.returned) })
 	if w.Watch == nil {
 		t.Fatal("no watch")
 	}
@@ -92,7 +94,7 @@ func (w *watched) wants(t *testing.T, b []byte) {
 func (w *watched) isReturned(t *testing.T) {
 	t.Helper()
 	select {
-	case <-w.Returned():
+	case <-w.returned:
 	case <-time.After(20 * time.Second):
 		t.Fatal("the socket is not given back")
 	}
@@ -219,10 +221,10 @@ func TestPollerAfterClose(t *testing.T) {
 	if w.Lend() {
 		t.Error("a closed poller is lent a socket")
 	}
-	if p.Watch(w.socket, w.takes) != nil {
+	if p.Watch(w.socket, w.takes, nil) != nil {
 		t.Error("a closed poller watches")
 	}
-	if NewPoller(1).Watch(nil, w.takes) != nil {
+	if NewPoller(1).Watch(nil, w.takes, nil) != nil {
 		t.Error("a poller watches nothing")
 	}
 }

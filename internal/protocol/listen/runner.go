@@ -38,6 +38,9 @@ import (
 //		}
 //	}
 //
+// A protocol whose idle connections keep no goroutine calls WatchParked instead, and Park and
+// Reclaim in place of Lend.
+//
 // A Runner is owned by the current reader: the poller during Lend, otherwise the
 // connection's goroutine. Without Watch the latter does everything.
 type Runner struct {
@@ -47,9 +50,10 @@ type Runner struct {
 	broker    Helper
 	largeRead int
 	handle    func(b []byte, alone bool) (n int, more bool)
-	watch     *Watch // nil: the poller cannot read this socket
-	readsLeft int    // reads left before the socket may be handed to the poller again
-	unhandled []byte // bytes that the poller has read but not handled
+	watch     *Watch        // nil: the poller cannot read this socket
+	returned  chan struct{} // tells Lend that the poller has handed the socket back
+	readsLeft int           // reads left before the socket may be handed to the poller again
+	unhandled []byte        // bytes that the poller has read but not handled
 }
 
 // Helper is what a Runner needs of the broker.
@@ -77,8 +81,21 @@ func NewRunner(broker Helper, largeRead int) Runner {
 // waits for the answer to b and nothing else, handle should leave b to the connection's
 // own goroutine, which can help the broker.
 func (r *Runner) Watch(p *Poller, s *Socket, handle func(b []byte, alone bool) (n int, more bool)) {
+	r.returned = make(chan struct{}, 1)
+	r.WatchParked(p, s, handle, func() { signal(r.returned) })
+}
+
+// WatchParked is Watch for a connection that uses Park. The poller calls wake when it hands the socket back.
+func (r *Runner) WatchParked(p *Poller, s *Socket, handle func(b []byte, alone bool) (n int, more bool), wake func()) {
 	r.handle = handle
-	r.watch = p.Watch(s, r.onPoll)
+	r.watch = p.Watch(s, r.onPoll, wake)
+}
+
+func signal(ch chan struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
 }
 
 // Close ends the watch. The connection must have ended.
@@ -130,23 +147,41 @@ func (r *Runner) MayLend() bool { return r.watch != nil && r.readsLeft == 0 }
 // closes it, or one of the channels (which may be nil) fires. It returns the bytes read
 // but not handled; the caller owns them.
 func (r *Runner) Lend(closed, wake <-chan struct{}, timeout <-chan time.Time) (left []byte) {
-	if b, ok := r.watch.socket.buffered(); ok {
-		r.readsLeft = keepReads
-		return b
-	}
-	if !r.watch.Lend() {
-		r.watch.Close()
-		r.watch = nil
-		return nil
-	}
 	select {
-	case <-r.watch.Returned():
-		r.readsLeft = keepReads
-	case <-closed:
-	case <-wake:
-	case <-timeout:
+	case <-r.returned: // discard a stale signal, sent just before the last Reclaim
+	default:
 	}
-	r.watch.Reclaim()
+	if r.Park() {
+		select {
+		case <-r.returned:
+		case <-closed:
+		case <-wake:
+		case <-timeout:
+		}
+	}
+	return r.Reclaim()
+}
+
+// Park hands the socket to the poller, and reports whether it did. In either case, the connection must call
+// Reclaim before it uses the Runner again.
+func (r *Runner) Park() bool {
+	if b, ok := r.watch.socket.buffered(); ok {
+		r.unhandled = b
+		return false
+	}
+	if r.watch.Lend() {
+		return true
+	}
+	r.watch.Close()
+	r.watch = nil
+	return false
+}
+
+// Reclaim takes the socket back after Park. It returns the bytes read but not handled; the caller owns them.
+func (r *Runner) Reclaim() (left []byte) {
+	if r.watch != nil && !r.watch.Reclaim() {
+		r.readsLeft = keepReads
+	}
 	left, r.unhandled = r.unhandled, nil
 	return left
 }

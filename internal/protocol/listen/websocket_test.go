@@ -23,7 +23,11 @@ import (
 // lentConn is a Conn whose socket the test uses.
 type lentConn struct{ ended <-chan struct{} }
 
-func (c lentConn) Serve()   { <-c.ended }
+func (c lentConn) Serve(ended func()) {
+	<-c.ended
+	ended()
+}
+
 func (lentConn) Drain()     {}
 func (lentConn) Shed(error) {}
 func (lentConn) Abort()     {}

@@ -1,6 +1,28 @@
 package rabbit
 
-import "github.com/polylog-mq/polylog/internal/lib/budget"
+import (
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+)
+
+// smallBuffers holds the read buffers that parked and closed connections have given up.
+var smallBuffers = sync.Pool{New: func() any { return new([minReadBuffer]byte) }}
+
+func newReadBuffer(size int) []byte {
+	if size == minReadBuffer {
+		return smallBuffers.Get().(*[minReadBuffer]byte)[:]
+	}
+	return make([]byte, size)
+}
+
+// dropBuffer gives up the read buffer and its contents.
+func (c *conn) dropBuffer() {
+	if len(c.buf) == minReadBuffer {
+		smallBuffers.Put((*[minReadBuffer]byte)(c.buf))
+	}
+	c.buf, c.start, c.end = nil, 0, 0
+}
 
 // prepareBuffer compacts the read buffer and sets its size. need is the length of the next
 // frame, 0 if that is unknown. It may wait for the memory budget.
@@ -25,7 +47,7 @@ func (c *conn) prepareBuffer(need int) error {
 	if size > len(c.buf) && !c.silent && c.client.phase == Running {
 		c.extendDeadline() // time spent waiting for memory must not count against the client
 	}
-	b := make([]byte, allocated)
+	b := newReadBuffer(allocated)
 	copy(b, c.buf[c.start:c.end])
 	c.buf, c.start, c.end = b, 0, have
 	return nil

@@ -48,23 +48,21 @@ func (l *Listener) newConn(nc net.Conn) *conn {
 			c.client.memory.Nest()
 		}
 	}
-	c.beat = time.AfterFunc(time.Hour, c.heartbeat)
-	c.beat.Stop()
 	c.socket = listen.NewSocket(nc)
 	if c.socket != nil {
 		c.client.flush = c.Flush
-		a := s.flushers.Assign()
-		c.client.out.scheduleFlush = func() { a.Add(c) }
-		c.client.run.Watch(s.poller, c.socket, c.handlePolled)
+		c.flusher = s.flushers.Assign()
+		c.client.out.scheduleFlush, c.client.out.smallOutputReady = c.scheduleFlush, c.smallOutputReady
+		c.client.run.WatchParked(s.poller, c.socket, c.handlePolled, c.wake)
 	}
 	c.client.awaitAccepting = func() bool { return c.pause() == nil && c.client.phase == Running }
-	c.resume, c.client.drain = func() { signal(c.wakeReader) }, c.Drain
+	c.resume, c.client.drain = c.wake, c.Drain
 	c.client.Speak(l.speak(c.client))
 	return c
 }
 
-// conn is one connection: a socket with a goroutine that reads it, and another that
-// writes while there is something to write.
+// conn is one connection: a socket with a goroutine that reads it unless it is parked (conn_park.go), and
+// another that writes while there is much to write.
 type conn struct {
 	nc      net.Conn
 	server  *Server
@@ -73,6 +71,8 @@ type conn struct {
 	once    sync.Once // for Abort
 	aborted chan struct{}
 	ending  atomic.Bool // the reader is done: the writer empties the outbox and ends
+	ended   func()      // the argument of Serve
+	parking
 
 	// The following fields belong to whichever goroutine reads the socket: the connection's own
 	// goroutine or the shared poller.
@@ -98,13 +98,14 @@ type conn struct {
 	finished chan struct{} // closed after the last write
 
 	// Heartbeat state.
-	beat         *time.Timer
+	beat         *time.Timer // nil without heartbeats
 	beatInterval time.Duration
 	beatFrame    []byte
 	idleWrites   int64 // the value that c.writes will have at the next heartbeat check if the connection stays idle
 
-	socket        *listen.Socket // for non-blocking writes; nil if writes must go through nc
-	writing       sync.Mutex     // guards the following, and the order of what is written
+	socket        *listen.Socket  // for non-blocking writes; nil if writes must go through nc
+	flusher       *listen.Flusher // nil without c.socket
+	writing       sync.Mutex      // guards the following, and the order of what is written
 	spare         []byte
 	unwritten     []byte    // bytes that Flush could not write
 	writeDeadline time.Time // the write deadline
@@ -113,15 +114,27 @@ type conn struct {
 
 var errAborted = errors.New("the connection was aborted")
 
-// Serve runs the connection to its end.
-func (c *conn) Serve() {
-	err := c.readLoop()
-	c.buf = nil // a Finisher may take longer than the buffer stays reserved
+// Serve implements listen.Conn.
+func (c *conn) Serve(ended func()) {
+	c.ended, c.deadline = ended, time.Now().Add(c.server.times.handshake)
+	c.serveFrom(c.client.phase)
+}
+
+// serveFrom runs the connection until it is parked or has ended. was is the phase for which c.deadline was set.
+func (c *conn) serveFrom(was Phase) {
+	err := c.readLoop(was)
+	if errors.Is(err, errParked) {
+		return
+	}
+	defer c.ended()
+	c.dropBuffer() // a Finisher may take longer than the buffer stays reserved
 	c.logEnd("reading", err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.disconnect() // the writer may be blocked on the dead peer
 	}
-	c.beat.Stop()
+	if c.beat != nil {
+		c.beat.Stop()
+	}
 	c.ending.Store(true)
 	c.wakeWriter()
 	<-c.finished
@@ -169,7 +182,7 @@ func (c *conn) Abort() {
 		c.client.memory.Close()
 		close(c.aborted)
 		c.wakeWriter()
-		signal(c.wakeReader)
+		c.wake()
 	})
 }
 
@@ -223,16 +236,24 @@ func (c *conn) readAtShutdown(need int) error {
 	return nil
 }
 
+// startHeartbeats sends frame after each interval without output; 0 disables that.
+func (c *conn) startHeartbeats(interval time.Duration, frame []byte) {
+	c.beatInterval, c.beatFrame = interval, frame
+	if interval > 0 {
+		c.beat = time.AfterFunc(time.Hour, c.heartbeat) // heartbeat reads c.beat, so it must not fire yet
+		c.beat.Reset(interval)
+	}
+}
+
 // interruptRead interrupts the current or next read.
 func (c *conn) interruptRead() {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
-	signal(c.wakeReader)
+	c.wake()
 }
 
-// readLoop handles the client's frames until the connection ends or fails.
-func (c *conn) readLoop() error {
-	c.deadline = time.Now().Add(c.server.times.handshake)
-	for was := c.client.phase; ; {
+// readLoop handles the client's frames until the connection ends, fails or is parked.
+func (c *conn) readLoop(was Phase) error {
+	for {
 		if c.screen != nil && c.end > 0 {
 			if c.screen.Refuse(c.nc, c.buf[:c.end]) {
 				return errAborted
@@ -269,7 +290,7 @@ func (c *conn) readLoop() error {
 		case !c.shutdownBy.IsZero():
 			err = c.readAtShutdown(need)
 		case c.lendable():
-			err = c.lend()
+			err = c.park()
 		default:
 			err = c.read(need)
 		}
@@ -287,45 +308,6 @@ func (c *conn) extendDeadline() {
 	}
 }
 
-// lend hands the socket to the poller and blocks until this goroutine must read again.
-// An error ends the connection.
-func (c *conn) lend() error {
-	select {
-	case <-c.wakeReader: // discard a stale signal
-	default:
-	}
-	if c.client.runPosted() {
-		return nil
-	}
-	var late <-chan time.Time
-	if !c.deadline.IsZero() {
-		left := time.Until(c.deadline)
-		if left <= 0 {
-			return os.ErrDeadlineExceeded
-		}
-		t := time.NewTimer(left)
-		defer t.Stop()
-		late = t.C
-	}
-	c.buf, c.start, c.end = nil, 0, 0
-	c.client.resizeBuffer(0)
-	if c.writing.TryLock() { // do not wait: the writer may be stuck until the client's input is read
-		c.spare = c.client.out.recycle(nil, true)
-		c.writing.Unlock()
-	}
-	c.silent, c.client.deferred = true, false
-	// c.wakeReader signals that functions were posted to the reader. When the read deadline's
-	// timer fires, the connection has timed out only if handlePolled has not extended the
-	// deadline since the timer was set.
-	if left := c.client.run.Lend(c.aborted, c.wakeReader, late); len(left) > 0 {
-		c.buf = make([]byte, max(minReadBuffer, len(left)))
-		c.end = copy(c.buf, left)
-		c.client.resizeBuffer(len(c.buf))
-	}
-	c.client.runPosted() // report errors before handling later frames
-	return nil
-}
-
 // read waits for more bytes. need is how long the next frame is, 0 if that is
 // not known yet.
 func (c *conn) read(need int) error {
@@ -333,8 +315,8 @@ func (c *conn) read(need int) error {
 		return err
 	}
 	deadline := c.deadline
-	if c.client.run.KeepsSocket() && c.quiescent() || c.hasSpareBuffer(need) {
-		if rest := time.Now().Add(c.server.times.idle); deadline.IsZero() || rest.Before(deadline) {
+	if wait := c.idleAfter(need); wait > 0 {
+		if rest := time.Now().Add(wait); deadline.IsZero() || rest.Before(deadline) {
 			deadline = rest
 		}
 	}
@@ -362,6 +344,18 @@ func (c *conn) read(need int) error {
 		return nil
 	}
 	return err
+}
+
+// idleAfter returns how long the client must be silent before the connection gives up its goroutine or a large buffer,
+// or 0 if it can give up neither.
+func (c *conn) idleAfter(need int) time.Duration {
+	switch {
+	case c.hasSpareBuffer(need):
+		return c.server.times.idle
+	case c.client.run.KeepsSocket() && c.quiescent():
+		return c.server.times.idle / parkSooner
+	}
+	return 0
 }
 
 // fill reads from the socket into buf, with one read.

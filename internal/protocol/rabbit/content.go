@@ -52,7 +52,7 @@ func (c *content) with(body []byte) *message.Message {
 
 // record returns the record of the channel's message, which is valid until the next call.
 func (ch *Channel) record(body []byte) record.Record {
-	return ch.convert.ToRecord(ch.content.with(body), &ch.props, ch.now())
+	return ch.current().convert.ToRecord(ch.content.with(body), &ch.current().props, ch.now())
 }
 
 // Route sets the destination of the next message. mandatory means that the client is told if the
@@ -73,20 +73,20 @@ func (ch *Channel) Kept() { ch.content.kept = true }
 
 // CheckRoute returns the error that any publish to the destination would get.
 func (ch *Channel) CheckRoute() error {
-	ch.props, ch.router = field.Properties{}, ch.routerOf()
+	ch.current().props, ch.router = field.Properties{}, ch.routerOf()
 	if err := ch.allowsPublish(); err != nil || ch.isReply() {
 		return err
 	}
-	_, err := ch.route(&ch.props)
+	_, err := ch.route(&ch.current().props)
 	return err
 }
 
 // Check is CheckRoute, and also applies the size limits and schemas of the message's queues. It may block.
 func (ch *Channel) Check(m *message.Message) error {
-	if err := cmp.Or(ch.CheckRoute(), ch.CheckSize(len(m.Body)), ch.props.Parse(m.Properties)); err != nil {
+	if err := cmp.Or(ch.CheckRoute(), ch.CheckSize(len(m.Body)), ch.current().props.Parse(m.Properties)); err != nil {
 		return err
 	}
-	routes, err := ch.route(&ch.props)
+	routes, err := ch.route(&ch.current().props)
 	if err != nil || len(routes.Queues) == 0 {
 		return err
 	}
@@ -94,7 +94,7 @@ func (ch *Channel) Check(m *message.Message) error {
 	routed.Exchange, routed.Key = ch.content.Exchange, ch.content.Key
 	var builder record.Builder
 	builder.Reset(record.Template(record.None))
-	builder.Add(ch.convert.ToRecord(&routed, &ch.props, ch.now()))
+	builder.Add(ch.current().convert.ToRecord(&routed, &ch.current().props, ch.now()))
 	if p.Batch, err = builder.Batch(); err != nil {
 		return err
 	}

@@ -10,12 +10,13 @@
 //
 // # The path of a message
 //
-// A connection has a reader, and a writer while there is output. The reader handles
+// A connection has a reader, and a writer while there is much output. The reader handles
 // every complete frame in its buffer, a burst, before it blocks again; publishes to the
 // same queues form one batch (batch.go). At the end of the burst it submits batches,
 // settlements and credit to the broker together (burst.go). The writer drains the
 // connection's outbox (outbox.go) with one system call. listen.Runner decides which
-// goroutine is the reader, and whether it also steps the broker's loop.
+// goroutine is the reader, and whether it also steps the broker's loop. An idle connection
+// has no goroutine (conn_park.go), and shared flushers write its small outputs (flush.go).
 //
 // Deliveries arrive on the shard loops. The channel tags each one (unacked.go), and the
 // protocol encodes it into the outbox. Commits arrive there too, and only record the outcome of

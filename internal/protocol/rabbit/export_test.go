@@ -131,6 +131,6 @@ func (c *conn) ReadMore() error           { return c.read(0) }
 func (c *conn) Buffered() int             { return c.end }
 func (c *conn) SkipBuffered()             { c.start = c.end }
 func (c *conn) Lendable() bool            { return c.lendable() }
-func (c *conn) Lend() error               { return c.lend() }
+func (c *conn) Parked() bool              { return c.state.Load() == parked }
 
 func (s *Client) SetLoginFrom(from LoginFrom) { s.loginFrom = from }

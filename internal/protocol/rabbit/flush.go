@@ -1,5 +1,17 @@
 package rabbit
 
+func (c *conn) scheduleFlush() { c.flusher.Add(c) }
+
+// smallOutputReady leaves a little output to a shared flusher, unless the connection has a writer anyway. A
+// broadcast thus wakes one goroutine, and not one for each subscriber.
+func (c *conn) smallOutputReady() {
+	if c.writer.Load() {
+		c.wakeWriter()
+		return
+	}
+	c.scheduleFlush()
+}
+
 // Flush writes the outbox without blocking, which is cheaper than waking the writer. Large
 // output, and bytes that the socket does not accept, are left to the writer. Flush is called by
 // the shared flushers, and by the reader after it has run the broker's loop itself. It is safe
@@ -13,7 +25,9 @@ func (c *conn) Flush() {
 	c.writing.Unlock()
 	if !done {
 		c.wakeWriter()
+		return
 	}
+	c.client.grantCredit() // as the writer does after each write
 }
 
 // flushLocked writes pending output without blocking, and reports whether nothing is left for

@@ -1,15 +1,5 @@
 package rabbit
 
-import "time"
-
-// startHeartbeats sends frame after each interval without output; 0 disables that.
-func (c *conn) startHeartbeats(interval time.Duration, frame []byte) {
-	c.beatInterval, c.beatFrame = interval, frame
-	if interval > 0 {
-		c.beat.Reset(interval)
-	}
-}
-
 // heartbeat sends a heartbeat frame if nothing was written since the last call.
 func (c *conn) heartbeat() {
 	select {

@@ -21,7 +21,7 @@ func TestHeartbeats(t *testing.T) {
 		client, nc := net.Pipe()
 		c := s.NewConn(nc)
 		served := make(chan struct{})
-		go func() { c.Serve(); close(served) }()
+		go c.Serve(func() { close(served) })
 		go func() {
 			for _, b := range [][]byte{
 				[]byte(wire.ProtocolHeader),
@@ -83,7 +83,7 @@ func TestSilentClientThatDoesNotRead(t *testing.T) {
 			t.Fatal("the login is refused", err)
 		}
 		start := time.Now()
-		c.Serve()
+		c.Serve(func() {})
 		if ended := time.Since(start); ended > 6*time.Second {
 			t.Errorf("ended after %v, with a heartbeat of 2 s", ended)
 		}
@@ -97,7 +97,7 @@ func TestSilentClientIsReset(t *testing.T) {
 	c, client := accepted(t, s)
 	c.Driver().SetPhase(rabbit.Greeting)
 	s.SetHandshakeTime(time.Millisecond)
-	c.Serve()
+	c.Serve(func() {})
 	if _, err := client.Write([]byte("A")); err == nil {
 		t.Error("the client can write to a connection that was given up")
 	}

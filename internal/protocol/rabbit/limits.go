@@ -31,10 +31,12 @@ const (
 	// the connection's goroutine.
 	maxPolledRead = 16 << 10
 	// maxIdleWriters is how many connections keep a goroutine that waits for further output. A broadcast
-	// would otherwise leave one for each subscriber.
+	// of large messages would otherwise leave one for each subscriber.
 	maxIdleWriters = 1024
-	// idleTime is how long a connection is idle before its socket is handed to the poller.
-	idleTime = time.Second
+	// idleTime is how long a connection is idle before it gives up large buffers. One without them is parked after
+	// idleTime/parkSooner, since clients that connect in a burst would otherwise all have a goroutine at once.
+	idleTime   = time.Second
+	parkSooner = 10
 
 	// bodyCopies is the multiple of its size that a message reserves from the memory budget: it
 	// is assembled from its frames, and then copied into a batch or, if it is large, into the log.

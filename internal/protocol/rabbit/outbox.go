@@ -28,13 +28,16 @@ type outbox struct {
 	startWriter func()
 	// scheduleFlush schedules a write of pending confirms.
 	scheduleFlush func()
-	held          bool // do not wake the writer; the caller of outbox.hold will write
+	// smallOutputReady replaces o.wakeWriter for output of at most smallOutput bytes.
+	smallOutputReady func()
+	held             bool // do not wake the writer; the caller of outbox.hold will write
 }
 
 func newOutbox(account *budget.Account) *outbox {
 	o := &outbox{wake: make(chan struct{}, 1), startWriter: func() {}, account: account, memory: account.NewReservation()}
 	o.wakeWriter = func() { signal(o.wake) }
 	o.scheduleFlush = func() { o.wakeWriter() }
+	o.smallOutputReady = o.scheduleFlush
 	return o
 }
 
@@ -46,8 +49,12 @@ func (o *outbox) append(fn func(b []byte) []byte) {
 		o.b = fn(o.b)
 		o.memory.Resize(cap(o.b) + o.taken)
 	}
+	small := cap(o.b) <= smallOutput
 	o.mu.Unlock()
-	if first {
+	switch {
+	case first && small:
+		o.smallOutputReady()
+	case first:
 		o.wakeWriter()
 	}
 }

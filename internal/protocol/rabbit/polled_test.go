@@ -312,18 +312,15 @@ func TestQuietConnectionsRest(t *testing.T) {
 // the two would deadlock.
 func TestReadsWhileItCannotWrite(t *testing.T) {
 	c, client := accepted(t, server(t, openBroker(t), nil))
-	c.Writing().Lock() // simulate a blocked writer
+	c.Writer().Store(true) // simulate a blocked writer
+	c.Writing().Lock()
 	defer c.Writing().Unlock()
 	if _, err := client.Write(wire.AppendMethod(nil, 1, &wire.ChannelOpen{})); err != nil {
 		t.Fatal(err)
 	}
-	lent := make(chan error, 1)
-	go func() { lent <- c.Lend() }()
+	go c.Serve(func() {})
 	select {
-	case err := <-lent:
-		if err != nil || c.Buffered() == 0 {
-			t.Errorf("%d bytes came: %v", c.Buffered(), err)
-		}
+	case <-c.Driver().Woken(): // for the answer to channel.open
 	case <-time.After(10 * time.Second):
 		t.Fatal("nothing is read")
 	}
@@ -346,7 +343,7 @@ func TestShutdownTakesInWhatIsOnItsWay(t *testing.T) {
 	d.write(sent)
 	c.Drain()
 	served := make(chan struct{})
-	go func() { c.Serve(); close(served) }()
+	go c.Serve(func() { close(served) })
 	d.until(wire.IDConnectionClose)
 	d.write(wire.AppendMethod(nil, 0, &wire.ConnectionCloseOk{}))
 	<-served

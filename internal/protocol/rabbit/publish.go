@@ -30,15 +30,25 @@ type publishState struct {
 	keys          [][]byte       // routing keys of the current message
 	tracer        *queues.Router // routes the trace copies (trace.go); nil until first used
 	allowedQueues allowedQueues
+	scratch       *publishScratch // nil until the next message
+}
 
-	// The message that is being read.
+// publishScratch is the working memory for the message that is being read.
+type publishScratch struct {
 	props   field.Properties
 	convert message.Converter
 }
 
+func (s *publishState) current() *publishScratch {
+	if s.scratch == nil {
+		s.scratch = new(publishScratch)
+	}
+	return s.scratch
+}
+
 // publishMessage handles the channel's fully assembled message.
 func (ch *Channel) publishMessage(body []byte) error {
-	c, p := &ch.content, &ch.props
+	c, p := &ch.content, &ch.current().props
 	ch.counts.Receive(len(body))
 	if ch.confirms.active() {
 		ch.counts.Count(stats.ReceivedConfirm)
@@ -109,7 +119,7 @@ func (ch *Channel) publishMessage(body []byte) error {
 // property returns a property of the message that is being published, for
 // exchanges that hash one.
 func (s *Client) property(name string) []byte {
-	switch p := &s.props; {
+	switch p := &s.current().props; {
 	case name == "message_id" && p.Flags&field.HasMessageID != 0:
 		return p.MessageID
 	case name == "correlation_id" && p.Flags&field.HasCorrelationID != 0:

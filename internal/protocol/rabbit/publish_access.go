@@ -33,7 +33,7 @@ func (ch *Channel) allowsPublish() error {
 		c.allowedBy, c.allowedAt = snapshot, version
 		return nil
 	}
-	for _, key := range ch.routingKeys(&ch.props) {
+	for _, key := range ch.routingKeys(&ch.current().props) {
 		if err := ch.allowsKey(access.Produce, c.name, string(key)); err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (ch *Channel) allowsDefaultExchange(snapshot *access.Snapshot, version uint
 	if ch.isReply() && ch.allows(access.Produce, access.Exchange, "") == nil { // a reply address is no queue, so no denial covers it
 		return nil
 	}
-	for _, key := range ch.routingKeys(&ch.props) {
+	for _, key := range ch.routingKeys(&ch.current().props) {
 		if _, ok := known.keys[string(key)]; ok {
 			continue
 		}

@@ -163,9 +163,9 @@ func (r *replier) deliver(m *message.Message) {
 	to.mu.Lock()
 	defer to.mu.Unlock()
 	if !to.closed {
-		d := &r.to.current
-		d.Message = *m
-		to.out.append(func(b []byte) []byte { return r.to.appendLocked(b, d, queues.LeaseID{}) })
-		*d = message.Delivery{} // it would keep the publisher's buffers alive
+		x := takeDeliveryScratch()
+		x.delivery.Message = *m
+		to.out.append(func(b []byte) []byte { return r.to.appendLocked(b, &x.delivery, queues.LeaseID{}) })
+		x.release()
 	}
 }

@@ -228,7 +228,9 @@ func (s *stream) wants(r *record.Record) bool {
 // appendStreamed appends the records that were read, as far as the credit and the consumer's turn
 // last. The caller holds the channel's mu.
 func (c *Subscription) appendStreamed(b []byte) []byte {
-	ch, d := c.ch, &c.current
+	x := takeDeliveryScratch()
+	defer x.release()
+	ch, d := c.ch, &x.delivery
 	for begin := len(b); c.streamCreditLocked() > 0 && len(b)-begin < streamQuantum && (c.link == nil || c.link.open()); {
 		r := c.stream.reader.Take()
 		if r == nil {
@@ -238,7 +240,7 @@ func (c *Subscription) appendStreamed(b []byte) []byte {
 		if !c.stream.wants(r) {
 			continue
 		}
-		c.convert.Read(d, r, c.queue.Name())
+		x.convert.Read(d, r, c.queue.Name())
 		d.Streamed = true
 		if c.link == nil {
 			c.unacked++
@@ -248,7 +250,6 @@ func (c *Subscription) appendStreamed(b []byte) []byte {
 			b = c.transferLocked(b, d, queues.LeaseID{})
 		}
 	}
-	*d = message.Delivery{} // it would keep the record's read buffer alive
 	return b
 }
 

@@ -3,6 +3,7 @@ package rabbit
 import (
 	"errors"
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -53,9 +54,6 @@ type Subscription struct {
 	// guard is nil for direct replies, which come from no queue. revoked is set by its first refusal.
 	guard   *guard.Guard
 	revoked atomic.Bool
-
-	convert message.Converter
-	current message.Delivery // the delivery that is being sent
 
 	exclusive bool
 	arguments field.Table
@@ -166,11 +164,12 @@ func (c *Subscription) deliver(ds []queues.Delivery) {
 	// The output wakes the writer, which must find the request for credit before it sleeps again.
 	c.requestCreditLocked()
 	ch.out.append(func(b []byte) []byte {
+		x := takeDeliveryScratch()
 		for i := range ds {
-			readDelivery(&c.convert, &c.current, &ds[i], c.queue)
-			b = c.appendLocked(b, &c.current, ds[i].Lease)
+			readDelivery(&x.convert, &x.delivery, &ds[i], c.queue)
+			b = c.appendLocked(b, &x.delivery, ds[i].Lease)
 		}
-		c.current = message.Delivery{} // it would keep the record's read buffer alive
+		x.release()
 		return b
 	})
 	ch.flushAcceptedLocked()
@@ -190,6 +189,21 @@ func (c *Subscription) retractLocked() {
 		c.credit += n
 		c.broker.Grant(int32(n))
 	}
+}
+
+// deliveryScratch is the working memory for the delivery that is being sent. It is too large for each idle consumer.
+type deliveryScratch struct {
+	convert  message.Converter
+	delivery message.Delivery
+}
+
+var deliveryScratches = sync.Pool{New: func() any { return new(deliveryScratch) }}
+
+func takeDeliveryScratch() *deliveryScratch { return deliveryScratches.Get().(*deliveryScratch) }
+
+func (x *deliveryScratch) release() {
+	x.delivery = message.Delivery{} // it would keep the message's buffers alive
+	deliveryScratches.Put(x)
 }
 
 // overheadGuess is the estimated size of a message without its body, in bytes.

@@ -76,7 +76,7 @@ func (ch *Channel) tracePublish(queues []*queues.Queue, body []byte) {
 	for _, q := range queues {
 		routed = routed.Append(field.Value{Tag: field.TagString, Raw: []byte(q.Name())})
 	}
-	p := ch.props
+	p := ch.current().props
 	t := describeTraced(c.Exchange, c.Key, &p, ch.server.opts.Broker)
 	ch.trace("publish."+string(c.Exchange), ch.appendTraceOrigin(t).AppendArray("routed_queues", routed), body)
 }

@@ -86,7 +86,8 @@ func signal(c chan struct{}) {
 }
 
 // Serve runs the connection to its end.
-func (c *conn) Serve() {
+func (c *conn) Serve(ended func()) {
+	defer ended()
 	c.session.server.open.Add(1)
 	defer c.session.server.open.Add(-1)
 	err := c.serve()

@@ -123,7 +123,7 @@ func New(opts Options) *Server {
 func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 
 // ServeConn runs one connection on the calling goroutine, until it ends. The simulator uses it in place of Serve.
-func (s *Server) ServeConn(nc net.Conn) { s.newConn(nc).Serve() }
+func (s *Server) ServeConn(nc net.Conn) { s.newConn(nc).Serve(func() {}) }
 
 // Shutdown stops reading from all connections, lets commands in flight reply until ctx is done,
 // and closes the connections. The caller must close the listeners first.

@@ -83,8 +83,9 @@ var (
 var bans = []ban{
 	{
 		// Sockets have real deadlines.
-		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go", "conn_writer.go", "websocket.go", "websocket_conn.go"},
-		because: "use log time or internal/lib/clock, so that the simulator controls time",
+		path: "time", names: clockCalls, in: simulated,
+		exceptFiles: []string{"conn.go", "conn_park.go", "conn_writer.go", "websocket.go", "websocket_conn.go"},
+		because:     "use log time or internal/lib/clock, so that the simulator controls time",
 	},
 	{
 		path:        "context",
