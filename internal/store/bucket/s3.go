@@ -144,7 +144,8 @@ func (b *s3) Put(ctx context.Context, key string, data []byte) error {
 	if err := CheckKey(key); err != nil {
 		return err
 	}
-	return b.explain("writing", key, b.upload(ctx, key, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), nil, false))
+	content := io.NewSectionReader(inMemory{bytes.NewReader(data), data}, 0, int64(len(data)))
+	return b.explain("writing", key, b.upload(ctx, key, content, nil, false))
 }
 
 // upload sends a CRC-32C, which a store that has verified it repeats in its response. Any other
@@ -164,7 +165,7 @@ func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, 
 	}
 	var storedETag string
 	if !b.needsMD5.Load() {
-		crc, err := minio.ChecksumCRC32C.ChecksumReader(whole())
+		crc, err := checksumOf(content)
 		if err != nil {
 			return err
 		}
@@ -189,6 +190,21 @@ func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, 
 		b.needsMD5.Store(true)
 	}
 	return err
+}
+
+// checksumOf returns the CRC-32C of an object. One that is in memory is not copied for that.
+func checksumOf(content *io.SectionReader) (minio.Checksum, error) {
+	source, _, _ := content.Outer()
+	if m, ok := source.(inMemory); ok {
+		return minio.ChecksumCRC32C.ChecksumBytes(m.data), nil
+	}
+	return minio.ChecksumCRC32C.ChecksumReader(io.NewSectionReader(content, 0, content.Size()))
+}
+
+// inMemory is the whole content of an object.
+type inMemory struct {
+	io.ReaderAt
+	data []byte
 }
 
 // mayRefuseChecksum reports whether an error of the client is one with which stores refuse a CRC-32C. It may
