@@ -22,6 +22,8 @@ type Target struct {
 	Warmup, Duration time.Duration
 	// StartAnother starts a second, empty server of the same kind. The caller stops it.
 	StartAnother func() (*peer.Server, error)
+	// DiskSpeed is that of synced writes on this machine, in bytes per second.
+	DiskSpeed float64
 
 	warmupFactor     int  // see Peer.WarmupFactor
 	countAllocations bool // see Comparison.CountAllocations

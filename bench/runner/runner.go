@@ -151,6 +151,7 @@ func (r *run) start(ctx context.Context, c *Comparison, dir string) (err error) 
 				Column:           column,
 				Server:           s,
 				StartAnother:     start,
+				DiskSpeed:        r.report.Machine.SyncWriteMBs * 1e6,
 				warmupFactor:     p.WarmupFactor,
 				countAllocations: c.CountAllocations,
 			})

@@ -47,7 +47,7 @@ const (
 
 func (o options) lines() (rows []runner.Line) {
 	// The first line of each kind has many requests a second, so that the JVM compiles its code.
-	backlog, catchUp := fill(records100B, backlogRequests), fetch(onePass)
+	backlog, slowBacklog, catchUp := fill(records100B, backlogRequests), fillAtHalfSpeed(records100B, backlogRequests), fetch(onePass)
 	for _, l := range []line{
 		{name: "produce, 64 connections, one at a time, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100})},
 		{name: "produce, 1 connection, one at a time, 100 B", alsoSynced: true, limit: report.SyncLatency, load: produce(load.Produce{Connections: 1, InFlight: 1, Records: 1, Size: 100})},
@@ -69,6 +69,7 @@ func (o options) lines() (rows []runner.Line) {
 		{name: "fetch, 6 connections, 1 MiB", limit: report.Loopback, prepare: []preparation{fill(records100B, 2000)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100})},
 		// Polylog's cache grows for consumers that it knows, so one that it has never seen has its own line.
 		{name: "catch up from level 0, first lagging consumer", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, backlog}, load: catchUp},
+		{name: "catch up from level 0, first consumer, written at half speed", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, slowBacklog}, load: catchUp},
 		{name: "catch up from level 0, later lagging consumers", limit: report.Loopback, prepare: []preparation{backlog}, load: catchUp},
 		{name: "catch up after a group's first pause", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache}, load: withPausedGroup(resume)},
 		{name: "produce during a group's first pause, 650 x 100 B", limit: report.DiskWrite, noWarmup: true, prepare: []preparation{resetCache}, load: withPausedGroup(writeBacklog)},

@@ -85,6 +85,14 @@ func fill(p load.Produce, requests int) preparation {
 	}
 }
 
+// fillAtHalfSpeed is fill at half the disk's speed.
+func fillAtHalfSpeed(p load.Produce, requests int) preparation {
+	return func(ctx context.Context, t topic) error {
+		p.Rate = t.DiskSpeed / 2 / float64(p.Connections*p.Records*p.Size)
+		return fill(p, requests)(ctx, t)
+	}
+}
+
 // unmeasured runs a workload as a preparation.
 func unmeasured(w workload) preparation {
 	return func(ctx context.Context, t topic) error {

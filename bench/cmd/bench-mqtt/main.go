@@ -22,7 +22,8 @@ const about = "Clients use MQTT 3.1.1, messages have %d bytes, and a line fails 
 	"A broadcast counts deliveries, and its latency ends when every subscriber has the message.\n\n" +
 	"To reconnect, all devices lose their connections at once, and return %d at a time. Each has a will, and each subscriber its own QoS 1 subscription. " +
 	"There, a record or request is a device, latency is the time until a device is ready again, CPU time includes delivering the wills, " +
-	"and memory is the peak since the server was restarted for that line. To keep the run short, RabbitMQ runs only one of the largest lines."
+	"and memory is the peak since the server was restarted for that line. The idle line has the memory at its end. " +
+	"To keep the run short, RabbitMQ runs only one of the largest lines."
 
 // Columns that some lines leave out.
 const (
@@ -55,6 +56,7 @@ func main() {
 			reconnect(*devices*10, "subscribers, clean sessions", clean),
 			reconnect(*devices*10, "subscribers, persistent sessions", persistent, rabbitMQ),
 			reconnect(*devices*10, "devices that only publish", mqtt.Fleet{}, runner.Ours, rabbitMQ),
+			idle(*devices*10, clean),
 		},
 	})
 }
@@ -122,6 +124,38 @@ func reconnect(devices int, kind string, fleet mqtt.Fleet, without ...string) ru
 		Setup: func(_ context.Context, t runner.Target) (runner.Load, func() error, error) {
 			return round, func() error { return nil }, t.Server.Reset()
 		},
+	}
+}
+
+// idleTime is long enough for a server to give back the memory that it needed while the devices connected.
+const idleTime = 30 * time.Second
+
+// idle measures the memory of connected subscribers. Like reconnect, it connects them anew in each round.
+func idle(devices int, fleet mqtt.Fleet) runner.Line {
+	fleet.Devices = devices
+	round := func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+		if err := t.Server.Reset(); err != nil {
+			return load.Result{}, err
+		}
+		f := new(fleet)
+		f.Addr, f.Limit = t.Server.MQTT, *limit
+		count()
+		r, err := f.Connect(ctx)
+		if err == nil {
+			select {
+			case <-time.After(idleTime):
+			case <-ctx.Done():
+			}
+		}
+		end()
+		f.Drop()
+		return r, errors.Join(err, t.Server.MemoryAlarm(), t.Server.Reset())
+	}
+	return runner.Line{
+		Name:     fmt.Sprintf("connect %d subscribers, then idle for %v", devices, idleTime),
+		NoWarmup: true,
+		Without:  []string{small, rabbitMQ},
+		Load:     round,
 	}
 }
 
