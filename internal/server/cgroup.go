@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"path"
 	"strconv"
@@ -18,6 +19,7 @@ type cgroup struct {
 	// File paths for cgroup v2 only. g.high holds the usage above which the group is throttled,
 	// and g.pressure reports the group's memory stalls.
 	high, pressure string
+	cpuMax         string // holds the processor time that the group may use in a period, and that period
 }
 
 // cgroups returns the process's cgroup and its ancestors, innermost first. The root is always
@@ -37,7 +39,7 @@ func cgroups(readFile func(string) ([]byte, error)) (all []cgroup) {
 		at := path.Join("/sys/fs/cgroup", dir)
 		all = append(all, cgroup{
 			limit: at + "/memory.max", usage: at + "/memory.current", stat: at + "/memory.stat",
-			high: at + "/memory.high", pressure: at + "/memory.pressure",
+			high: at + "/memory.high", pressure: at + "/memory.pressure", cpuMax: at + "/cpu.max",
 		})
 		if dir == "/" {
 			break
@@ -63,6 +65,26 @@ func containerMemory(readFile func(string) ([]byte, error)) int64 {
 			least = n
 		}
 	}
+	return least
+}
+
+// containerCPUs returns how many processors' time the process's container or systemd unit may use, or infinity.
+func containerCPUs(readFile func(string) ([]byte, error)) float64 {
+	least := math.Inf(1)
+	limit := func(quota, period int64) {
+		if quota > 0 && period > 0 {
+			least = min(least, float64(quota)/float64(period))
+		}
+	}
+	for _, g := range cgroups(readFile) {
+		if g.cpuMax != "" {
+			text, _ := readFile(g.cpuMax)
+			var quota, period int64
+			_, _ = fmt.Sscan(string(text), &quota, &period) // without a quota, the first word is "max"
+			limit(quota, period)
+		}
+	}
+	limit(readBytes(readFile, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us"), readBytes(readFile, "/sys/fs/cgroup/cpu/cpu.cfs_period_us")) // cgroup v1
 	return least
 }
 

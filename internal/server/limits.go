@@ -106,8 +106,13 @@ const (
 	garbageBytes = 24 << 20
 	leastGarbage = 20
 	mostGarbage  = 200
-	// garbageDivisor bounds the garbage of a large heap to a part of the memory limit.
+	// The garbage of a large heap is bounded to 1/roomDivisor of the room below the memory limit, or to
+	// 1/garbageDivisor of that limit if this is more.
+	roomDivisor    = 4
 	garbageDivisor = 10
+	// A large heap is stable after calmTime with little allocation, and may then hold stableGarbage percent of garbage.
+	calmTime      = 10 * time.Second
+	stableGarbage = 10
 	// After a collection, the live heap is measured again at intervals that double from firstPaceRecheck up to
 	// lastPaceRecheck.
 	firstPaceRecheck = 25 * time.Millisecond

@@ -23,8 +23,9 @@ func limitMemoryOfContainer() { limitMemory(readKernelFile, os.Getenv("GOMEMLIMI
 // pace tunes the garbage collector to allow about garbageBytes of garbage, or the size
 // of the scannable heap if that is larger, instead of Go's default, the size of the
 // live heap. Most of the live heap is buffers, which need no scanning, so collecting
-// earlier is cheap. With a small heap, collecting later saves work. GOGC, if set, takes
-// precedence.
+// earlier is cheap. With a small heap, collecting later saves work. A large heap that is
+// stable, like that of many idle clients, is seldom collected, and needs little room for
+// garbage. GOGC, if set, takes precedence.
 func pace(env string) {
 	if env == "" {
 		pacer()
@@ -43,6 +44,22 @@ type pacing struct {
 	mu      sync.Mutex
 	percent int
 	recheck *time.Timer
+	calm    calm
+}
+
+// calm follows whether the process allocates little.
+type calm struct {
+	since     time.Time
+	allocated uint64 // bytes that the process had allocated then
+	lasts     bool   // it has allocated little in the last whole period
+}
+
+// note takes the total of allocated bytes, and reports whether less than most bytes were added in the last calmTime.
+func (c *calm) note(now time.Time, allocated, most uint64) bool {
+	if busy := allocated-c.allocated >= most; busy || now.Sub(c.since) >= calmTime {
+		*c = calm{since: now, allocated: allocated, lasts: !busy}
+	}
+	return c.lasts
 }
 
 // afterCollection adjusts the GC percentage after every collection, through the cleanup
@@ -61,18 +78,33 @@ func afterCollection(p *pacing) {
 func (p *pacing) measure(delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	live, scan := inUse()
-	scan = max(scan, garbageBytes*uint64(runtime.GOMAXPROCS(0)/2)) // more cores make garbage faster
-	if limit := pacedLimit.Load(); limit > 0 {
-		scan = min(scan, limit/garbageDivisor)
+	live, scan, allocated := heapUse()
+	least := garbageBytes * uint64(max(runtime.GOMAXPROCS(0)/2, 1)) // more cores make garbage faster
+	large := scan > 2*least
+	if p.calm.note(time.Now(), allocated, least) && large {
+		if p.percent > stableGarbage {
+			go debug.FreeOSMemory() // the runtime alone would keep much of what the last burst has left
+		}
+		p.adjust(stableGarbage)
+	} else {
+		p.adjust(percentFor(live, boundGarbage(max(scan, least), live, pacedLimit.Load())))
 	}
-	p.adjust(percentFor(live, scan))
 	if p.recheck != nil {
 		p.recheck.Stop()
 	}
 	if delay <= lastPaceRecheck {
 		p.recheck = time.AfterFunc(delay, func() { p.measure(2 * delay) })
+	} else if large {
+		p.recheck = time.AfterFunc(lastPaceRecheck, func() { p.measure(delay) })
 	}
+}
+
+// boundGarbage lowers the bytes of garbage to what a memory limit, if any, allows beside the live heap.
+func boundGarbage(garbage, live, limit uint64) uint64 {
+	if limit == 0 {
+		return garbage
+	}
+	return min(garbage, max(limit/garbageDivisor, (limit-min(live, limit))/roomDivisor))
 }
 
 // adjust sets the percentage anew if it is off by more than an eighth.
@@ -89,15 +121,15 @@ func percentFor(live, scan uint64) int {
 	return int(min(max(100*max(garbageBytes, scan)/max(live, 1), leastGarbage), mostGarbage))
 }
 
-// inUse returns the bytes of the heap that the last collection found in use, and
-// how many of them may hold pointers.
-func inUse() (live, scan uint64) {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+// heapUse returns the bytes of the heap that the last collection found in use, how many bytes may hold pointers, and
+// how many the process has allocated since its start.
+func heapUse() (live, scan, allocated uint64) {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(sample)
-	for i, to := range []*uint64{&live, &scan} {
+	for i, to := range []*uint64{&live, &scan, &allocated} {
 		if sample[i].Value.Kind() == metrics.KindUint64 {
 			*to = sample[i].Value.Uint64()
 		}
 	}
-	return live, scan
+	return live, scan, allocated
 }

@@ -79,6 +79,31 @@ func TestPercentOfGarbage(t *testing.T) {
 	}
 }
 
+func TestGarbageUnderAMemoryLimit(t *testing.T) {
+	for _, c := range []struct{ live, limit, want uint64 }{{200, 0, 200}, {200, 2000, 200}, {200, 600, 100}, {500, 600, 60}, {700, 600, 60}} {
+		if got := boundGarbage(c.live, c.live, c.limit); got != c.want {
+			t.Errorf("%d in use of %d: %d of garbage, want %d", c.live, c.limit, got, c.want)
+		}
+	}
+}
+
+// A heap is stable after a whole period with little allocation, and no longer as soon as much is allocated.
+func TestCalm(t *testing.T) {
+	var c calm
+	for _, step := range []struct {
+		at        time.Duration
+		allocated uint64
+		want      bool
+	}{
+		{0, 1000, false}, {calmTime / 2, 1010, false}, {calmTime, 1050, true}, {2 * calmTime, 1140, true},
+		{2*calmTime + time.Second, 1240, false}, {3 * calmTime, 1240, false}, {4 * calmTime, 1240, true},
+	} {
+		if got := c.note(time.Unix(0, 0).Add(step.at), step.allocated, 100); got != step.want {
+			t.Errorf("after %v and %d bytes: %t, want %t", step.at, step.allocated, got, step.want)
+		}
+	}
+}
+
 // The GC percentage follows the live heap after each collection.
 func TestPaceOfTheCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))

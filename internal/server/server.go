@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -334,6 +335,9 @@ func (s *Server) storeOptions() store.Options {
 		o.WALFileSize = embeddedFile
 	}
 	o.OffHeap = !s.opts.Embedded
+	if !s.opts.Embedded { // there the idle time belongs to the application
+		o.IdleCPUTime = newIdleCPU(readKernelFile, runtime.NumCPU()).total
+	}
 	return o
 }
 

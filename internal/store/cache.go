@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
@@ -55,10 +54,10 @@ func (s *Store) cacheLast(bytes int64) { s.cache.Want(bytes + bytes/missedSlack)
 
 // runCacheGrowth calls KeepUnread and GrowCache until ctx is done. Fresh memory costs fifty times
 // more where a hypervisor has to back it first, so GrowCache is limited by the time that it takes,
-// not by bytes. Where memory is cheap the cache grows as fast as the disk writes; where it is
-// expensive, only growth that a reader needs slows producers.
+// not by bytes. Where memory is cheap the cache grows as fast as the disk writes. Where it is
+// expensive, it grows with the processor time that producers leave unused.
 func (s *Store) runCacheGrowth(ctx context.Context) {
-	var pace dutyCycle
+	pace := growthPace{read: s.readLoad}
 	var rested <-chan struct{} // not nil while GrowCache must wait
 	for {
 		select {
@@ -69,22 +68,16 @@ func (s *Store) runCacheGrowth(ctx context.Context) {
 		case <-rested:
 			rested = nil
 		}
-		for began := s.o.Clock.Mono(); rested == nil && ctx.Err() == nil && s.GrowCache(); began = s.o.Clock.Mono() {
-			if wait := pace.worked(began, s.o.Clock.Mono()); wait > 0 {
+		for rested == nil && ctx.Err() == nil {
+			began := s.o.Clock.Mono()
+			if wait := pace.wait(began); wait > 0 {
 				rested = s.after(wait)
+			} else if s.GrowCache() {
+				pace.worked(s.o.Clock.Mono() - began)
+				s.KeepUnread() // this loop can last for as long as producers write
+			} else {
+				break
 			}
 		}
 	}
-}
-
-// dutyCycle limits work to 1/growthShare of the time, with bursts of growthBurst.
-type dutyCycle struct {
-	paid time.Duration // earliest time at which the work done so far is within the allowed share
-}
-
-// worked records a period of work between two readings of a monotonic clock, and returns how
-// long to wait before working again.
-func (d *dutyCycle) worked(from, to time.Duration) (wait time.Duration) {
-	d.paid = max(d.paid, from) + growthShare*(to-from)
-	return max(d.paid-to-growthShare*growthBurst, 0)
 }

@@ -5,7 +5,6 @@ import (
 	"path"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -191,28 +190,6 @@ type countedFile struct {
 func (f countedFile) ReadAt(p []byte, off int64) (int, error) {
 	f.bytes.Add(int64(len(p)))
 	return f.File.ReadAt(p, off)
-}
-
-// Cheap cache growth never has to wait. Expensive growth is limited to its share of the time.
-func TestDutyCycle(t *testing.T) {
-	const minute = time.Minute
-	for _, c := range []struct {
-		name        string
-		work, every time.Duration // duration of a step, and interval between steps
-		want        time.Duration // expected work per minute
-	}{
-		{"huge pages at 200 MB/s", 160 * time.Microsecond, 20 * time.Millisecond, minute / 125},
-		{"pages that a hypervisor must back", 10 * time.Millisecond, 10 * time.Millisecond, minute/growthShare + growthBurst},
-	} {
-		var pace dutyCycle
-		var worked time.Duration
-		for now := time.Hour; now < time.Hour+minute; worked += c.work {
-			now += max(c.work+pace.worked(now, now+c.work), c.every)
-		}
-		if (worked - c.want).Abs() > c.work {
-			t.Errorf("%s: %v of work, want %v", c.name, worked, c.want)
-		}
-	}
 }
 
 // Long-lived results (Result.Lasting) pin cache chunks only for large batches, and only a few

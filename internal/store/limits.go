@@ -71,12 +71,21 @@ const (
 	importRuns  = 128 << 10
 
 	// tailIdleTimeout is the idle time after which recent records are evicted from memory. It
-	// is long enough for a consumer that starts a minute after the producer stopped.
-	tailIdleTimeout = 2 * time.Minute
+	// is long enough for a consumer that starts a minute after the producer stopped. A backlog
+	// that has outgrown Options.TailBytes stays for backlogIdleTimeout, since it is often replayed later.
+	tailIdleTimeout    = 2 * time.Minute
+	backlogIdleTimeout = time.Hour
 
-	// Growing the cache may take 1/growthShare of the time, in bursts of up to growthBurst.
-	growthShare = 100
-	growthBurst = 40 * time.Millisecond
+	// Growing the cache may take the time of the idle processors beyond reservedCPUs, but at least leastGrowthShare of
+	// one processor, in bursts of up to growthBurst. Idle time is measured every growthPeriod. A period of
+	// staleGrowthPeriod includes a pause of the producers, and says nothing about their load.
+	reservedCPUs      = 0.25
+	leastGrowthShare  = 0.01
+	growthBurst       = 40 * time.Millisecond
+	growthPeriod      = 100 * time.Millisecond
+	staleGrowthPeriod = 5 * time.Second
+	// A mean flush of more than queuingFlushBytes means that producers wait for the disk.
+	queuingFlushBytes = 512 << 10
 	// To cover n bytes of the WAL, the cache needs an extra n/missedSlack, because frames do
 	// not fill chunks completely.
 	missedSlack = 3

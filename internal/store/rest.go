@@ -20,6 +20,7 @@ type resting struct {
 	// evictIdleTail. Only that method accesses these fields.
 	end  wal.Position
 	read uint64
+	idle time.Duration // for how long neither has changed
 
 	mu     sync.Mutex
 	timers [3]clock.Timer // timers for evictIdleTail, evictIdlePieces and unmapIdle
@@ -60,11 +61,17 @@ func (s *Store) watchTail() {
 	}
 }
 
-// evictIdleTail evicts the tail if it was neither written nor read since the last call.
+// evictIdleTail evicts the tail if it was neither written nor read since the last call. A backlog stays for longer.
 func (s *Store) evictIdleTail() {
 	end, read := s.wal.End(), s.stats.TailReads.Load()
 	if end != s.resting.end || read != s.resting.read {
-		s.resting.end, s.resting.read = end, read
+		s.resting.end, s.resting.read, s.resting.idle = end, read, 0
+		s.resting.later(s.o.Clock, timerTail, tailIdleTimeout, s.evictIdleTail)
+		return
+	}
+	s.resting.idle += tailIdleTimeout
+	if s.resting.idle < backlogIdleTimeout && s.cache.Usage().Chunks > 2*s.o.TailBytes {
+		s.cache.FreeSpare()
 		s.resting.later(s.o.Clock, timerTail, tailIdleTimeout, s.evictIdleTail)
 		return
 	}

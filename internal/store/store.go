@@ -35,6 +35,9 @@ type Options struct {
 	TailBytes int64
 	// OffHeap keeps the cached entries outside the Go heap; see cache.Options.
 	OffHeap bool
+	// IdleCPUTime returns a counter of the processor time that the process could have used, and that was left idle.
+	// The cache grows with that time. It may be nil, and is called by one goroutine.
+	IdleCPUTime func() time.Duration
 	// CheckpointBytes is how many bytes may be written to the WAL after a checkpoint before
 	// NeedsCheckpoint returns true. It thus bounds the work of recovery. Default
 	// DefaultCheckpointBytes.

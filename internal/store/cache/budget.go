@@ -17,6 +17,16 @@ func (c *Cache) SetLimit(bytes int64) {
 	evictAll(gone)
 }
 
+// FreeSpare lowers the budget to the memory that holds records, and returns the rest to the system.
+func (c *Cache) FreeSpare() {
+	c.mu.Lock()
+	c.budget = min(c.budget, max(c.size+headroomChunks*int64(c.chunkSize), c.o.Least))
+	spare := c.spare
+	c.spare = nil
+	c.mu.Unlock()
+	c.unmapAll(spare)
+}
+
 // Want raises the budget to at least bytes immediately, unless bytes exceeds the limit. Unlike
 // with Grow, the WAL's writer then takes the page faults as it uses the new memory.
 func (c *Cache) Want(bytes int64) {
@@ -42,8 +52,10 @@ func (c *Cache) Grow() bool {
 		return false
 	}
 	b := c.allocate(c.chunkSize)
-	for i := 0; i < len(b); i += PageSize {
-		b[i] = poison
+	if !c.o.OffHeap || !populate(b) {
+		for i := 0; i < len(b); i += PageSize {
+			b[i] = poison
+		}
 	}
 	c.mu.Lock()
 	c.budget = min(c.budget+int64(len(b)), c.limit)

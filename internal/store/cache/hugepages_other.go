@@ -3,3 +3,5 @@
 package cache
 
 func preferLarge([]byte) {}
+
+func populate([]byte) bool { return false }
