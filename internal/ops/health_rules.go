@@ -195,50 +195,55 @@ func (o *Operator) PutHealthRule(ctx context.Context, asked *apitypes.HealthRule
 	if err != nil {
 		return apitypes.HealthRule{}, err
 	}
-	if err := o.checkObservable(ctx, &r); err != nil {
+	unread, err := o.whyUnobservable(ctx, &r)
+	switch {
+	case !asked.Strict: // a failure only costs the warning
+	case err != nil:
 		return apitypes.HealthRule{}, err
+	case unread != "":
+		return apitypes.HealthRule{}, Errorf(Conflict, "%s", unread)
 	}
 	if err := NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r); err != nil {
 		return apitypes.HealthRule{}, err
 	}
 	stored := r.Describe()
-	stored.Warning = o.whyIdle(ctx, &r)
+	stored.Warning = cmp.Or(unread, o.whyIdle(ctx, &r))
 	return stored, nil
 }
 
-// checkObservable refuses an expectation for an existing log whose readers it would not reach: groups have rules of their
-// own, and other readers keep no position in the server.
-func (o *Operator) checkObservable(ctx context.Context, r *health.Rule) error {
+// whyUnobservable says why an expectation for an existing log does not reach its readers, or returns "". Groups have rules
+// of their own, and other readers keep no position in the server.
+func (o *Operator) whyUnobservable(ctx context.Context, r *health.Rule) (string, error) {
 	x := r.Object
 	t := o.broker.Metadata.TopicOf(x.Vhost, x.Name)
 	if r.Mute != "" || r.IsPattern() || t == nil || !t.IsLog() || t.Mirror.Phase.Closed() {
-		return nil
+		return "", nil
 	}
 	declared := t.Definition != nil
 	if declared && x.Kind != health.Queue || !declared && x.Kind != health.Topic {
-		return nil
+		return "", nil
 	}
 	accounts, err := AwaitAccounts(ctx, o.broker, t.Partitions, shard.CountsOnly)
 	if err != nil {
-		return err
+		return "", err
 	}
 	hasWorkers := !declared && slices.ContainsFunc(accounts, func(a shard.Accounts) bool { return a.Queue != nil })
 	if hasWorkers || len(StreamConsumers(ctx, o.node)[t.ID]) > 0 {
-		return nil
+		return "", nil
 	}
 	groups, _, err := o.MeasureGroups(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if i := slices.IndexFunc(groups, func(g Group) bool { return g.Reads(t) }); i >= 0 {
-		return Errorf(Conflict, "an expectation for %s would have no effect, because only groups read it: set one for the group %q",
-			x, groups[i].GroupID)
+		return fmt.Sprintf("an expectation for %s has no effect, because only groups read it: set one for the group %q",
+			x, groups[i].GroupID), nil
 	}
 	if declared {
-		return nil
+		return "", nil
 	}
-	return Errorf(Conflict, "an expectation for %s would have no effect, because it has had no AMQP or SQS consumer, and "+
-		"other readers without a group keep no position in the server: start its workers first", x)
+	return fmt.Sprintf("an expectation for %s has no effect, because it has had no AMQP or SQS consumer, and "+
+		"other readers without a group keep no position in the server: start its workers first", x), nil
 }
 
 // whyIdle says why a rule has no effect at present, or returns "". A rule may precede its object, so that is no error.

@@ -33,7 +33,7 @@ func (s *Server) Listening() []ops.Listener {
 	for _, l := range s.listeners {
 		title, hint := l.protocol.title, l.protocol.hint
 		if l.webSocket {
-			title, hint = title+" over WebSocket", "WebSocket, path "+l.protocol.webSocket.Paths[0]
+			title, hint = title+" over WebSocket", "WebSocket, path "+l.protocol.webSocket(&s.opts.Config).Paths[0]
 		}
 		if l.internal {
 			title += " (internal)"
@@ -119,7 +119,7 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	for _, l := range ls {
 		l = s.screened(l, p, secured)
 		if webSocket {
-			web := p.webSocket
+			web := p.webSocket(&s.opts.Config)
 			web.LocalHosts, web.Screen = s.localHosts(), mismatch.NewScreen(mismatch.WebSocket, s.log.With("protocol", p.name))
 			l = web.Listener(l)
 		}

@@ -13,9 +13,11 @@ func mqttProtocol() *protocol {
 		name: "mqtt", title: "MQTT",
 		endpoint:           func(c *config.Config) config.Endpoint { return c.MQTT.Endpoint },
 		optionalClientCert: true,
-		webSocket:          listen.WebSocket{Paths: []string{"/ws", "/mqtt"}, Subprotocols: []string{"mqtt", "mqttv3.1"}},
-		start:              startMQTT,
-		inProcess:          true, // any node may have to publish a will
+		webSocket: func(c *config.Config) listen.WebSocket {
+			return listen.WebSocket{Paths: []string{"/ws", "/mqtt"}, Subprotocols: []string{"mqtt", "mqttv3.1"}, RefusesText: c.MQTT.RefuseText}
+		},
+		start:     startMQTT,
+		inProcess: true, // any node may have to publish a will
 	}
 }
 

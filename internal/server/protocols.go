@@ -41,7 +41,7 @@ type protocol struct {
 	// alpn lists the application protocols that TLS offers.
 	alpn []string
 	// webSocket applies to the WebSocket listeners, if the protocol has any.
-	webSocket listen.WebSocket
+	webSocket func(*config.Config) listen.WebSocket
 
 	// start creates the protocol's server, once the broker is ready. It is called only if the
 	// protocol has a listener, or if inProcess is set. It is nil for HTTP, which starts earlier.

@@ -12,10 +12,12 @@ func stompProtocol() *protocol {
 		name: "stomp", title: "STOMP",
 		endpoint:           func(c *config.Config) config.Endpoint { return c.STOMP.Endpoint },
 		optionalClientCert: true,
-		webSocket: listen.WebSocket{
-			Paths:        []string{"/ws"},
-			Subprotocols: []string{"v12.stomp", "v11.stomp", "v10.stomp"},
-			FrameLength:  stomp.FrameLength,
+		webSocket: func(*config.Config) listen.WebSocket {
+			return listen.WebSocket{
+				Paths:        []string{"/ws"},
+				Subprotocols: []string{"v12.stomp", "v11.stomp", "v10.stomp"},
+				FrameLength:  stomp.FrameLength,
+			}
 		},
 		start: startSTOMP,
 	}

@@ -135,15 +135,23 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-func TestMQTTRefusesTextMessages(t *testing.T) {
-	s := harness.Start(t, harness.WithMQTT)
-	//nolint:bodyclose // the library closes it
-	device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
-	check(t, err)
-	defer device.CloseNow()
-	check(t, device.Write(t.Context(), websocket.MessageText, []byte("\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04pump")))
-	if _, answer, err := device.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusUnsupportedData {
-		t.Errorf("the answer is %q, %v", answer, err)
+// The specification forbids text messages, but released versions have accepted them.
+func TestMQTTRefusesTextMessagesIfToldTo(t *testing.T) {
+	connect := func(flags ...string) (answer []byte, _ error) {
+		s := harness.Start(t, append(flags, harness.WithMQTT)...)
+		//nolint:bodyclose // the library closes it
+		device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
+		check(t, err)
+		defer device.CloseNow()
+		check(t, device.Write(t.Context(), websocket.MessageText, []byte("\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04pump")))
+		_, answer, err = device.Read(t.Context())
+		return answer, err
+	}
+	if answer, err := connect(); string(answer) != "\x20\x02\x00\x00" {
+		t.Errorf("by default, the answer is %q, %v", answer, err)
+	}
+	if answer, err := connect("--mqtt-ws-refuse-text"); websocket.CloseStatus(err) != websocket.StatusUnsupportedData {
+		t.Errorf("with the setting, the answer is %q, %v", answer, err)
 	}
 }
 

@@ -86,6 +86,7 @@ func (a *app) healthExpect() *cobra.Command {
 		Example: "  polylog health expect 'queue/nightly-*' --max-lag 26h",
 	}
 	cmd.Flags().Duration("max-lag", apitypes.DefaultMaxLag, "how long a message may wait")
+	cmd.Flags().BoolVar(&r.Strict, "strict", false, "fail instead of warning if the expectation does not reach the object's readers")
 	cmd.Flags().StringVar(&r.Reason, "reason", "", "why, for other operators")
 	return a.ruleCommand(cmd, &r, cmd.Flags().Bool("remove", false, "delete the expectation"))
 }

@@ -67,6 +67,7 @@ type HealthRule struct {
 	MaxLag  string    `json:"maxLag,omitempty" yaml:"maxLag,omitempty" doc:"How long messages may wait, such as 26h; only in an expectation."`
 	Reason  string    `json:"reason,omitempty" yaml:"reason,omitempty"`
 	For     string    `json:"for,omitempty" yaml:"for,omitempty" doc:"In a request: how long a mute lasts, such as 2h; omitted for a permanent rule."`
+	Strict  bool      `json:"strict,omitempty" yaml:"strict,omitempty" doc:"In a request: refuse an expectation that does not reach the object's readers."`
 	Until   time.Time `json:"until,omitzero" yaml:"until,omitempty" doc:"In a response: when a temporary mute ends."`
 	Warning string    `json:"warning,omitempty" yaml:"warning,omitempty" doc:"In the response to a change: why the rule has no effect at present."`
 }

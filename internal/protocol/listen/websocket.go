@@ -25,9 +25,10 @@ type WebSocket struct {
 	// Subprotocols are in the order of preference. A client need not ask for any.
 	Subprotocols []string
 	// FrameLength returns the length of the first frame in the protocol's output. Each frame is sent as one
-	// message: text if it is UTF-8, otherwise binary. If it is nil, the protocol is a stream of binary messages
-	// in both directions, and a text message ends the connection.
+	// message: text if it is UTF-8, otherwise binary. If it is nil, the output is a stream of binary messages.
 	FrameLength func(output []byte) int
+	// RefusesText makes a text message from the client end the connection.
+	RefusesText bool
 	// LocalHosts are passed to Caller.
 	LocalHosts []string
 	// Screen refuses clients that do not speak HTTP.
@@ -67,6 +68,7 @@ func (w *WebSocket) upgrade(nc net.Conn) (*WebSocketConn, error) {
 		return nil, err
 	}
 	c := newWebSocketConn(nc, w.FrameLength)
+	c.refusesText = w.RefusesText
 	c.input = bufio.NewReaderSize(io.LimitReader(nc, maxUpgradeRequest), webSocketBuffer)
 	if _, err := c.input.Peek(1); err != nil {
 		return nil, err

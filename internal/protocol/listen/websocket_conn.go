@@ -34,6 +34,7 @@ type WebSocketConn struct {
 	input       *bufio.Reader // the library's
 	below       belowWebSocket
 	frameLength func([]byte) int // see WebSocket.FrameLength
+	refusesText bool             // see WebSocket.RefusesText
 	// closeStatus is the websocket.StatusCode that CloseWrite sends. The reader changes it if the input is invalid.
 	closeStatus atomic.Uint32
 
@@ -129,7 +130,7 @@ func (c *WebSocketConn) decodeMessage(piece []byte) error {
 	if err != nil {
 		return err
 	}
-	if kind == websocket.MessageText && c.frameLength == nil {
+	if kind == websocket.MessageText && c.refusesText {
 		return errTextMessage
 	}
 	for below := &c.below; ; {

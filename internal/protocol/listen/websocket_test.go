@@ -52,7 +52,7 @@ func serveWebSocketOf(t *testing.T, frameLength func([]byte) int) (address strin
 	})
 	w := WebSocket{
 		Paths: []string{"/ws"}, Subprotocols: []string{"test"}, LocalHosts: []string{"dev"}, Screen: mismatch.NewScreen(mismatch.WebSocket, log),
-		FrameLength: frameLength,
+		FrameLength: frameLength, RefusesText: frameLength == nil,
 	}
 	go g.Serve(w.Listener(l))
 	t.Cleanup(func() { l.Close(); g.Shutdown(t.Context()) })

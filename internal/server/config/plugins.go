@@ -55,6 +55,7 @@ type MQTT struct {
 	Plugin
 	Exchange         string
 	DotsSeparate     bool
+	RefuseText       bool
 	MaxSessionExpiry time.Duration
 	MaxPacketSize    Size
 	MaxInFlight      int
@@ -81,6 +82,10 @@ func (*MQTT) settings() []setting {
 		{
 			"mqtt.dots-separate", "let a dot in a topic separate levels like a slash, as RabbitMQ does",
 			func(c *Config) any { return &c.MQTT.DotsSeparate }, nil,
+		},
+		{
+			"mqtt.ws-refuse-text", "close a WebSocket connection that sends MQTT in a text message, as the specification demands",
+			func(c *Config) any { return &c.MQTT.RefuseText }, nil,
 		},
 		{
 			"mqtt.max-session-expiry", "longest time that a session outlives its connection (RabbitMQ: mqtt.max_session_expiry_interval_seconds)",

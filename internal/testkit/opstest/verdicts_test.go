@@ -186,9 +186,12 @@ func noteChosenLosses(n *node) {
 func refuseIdleExpectations(n *node) {
 	n.cli("topic", "create", "unread", "-p", "1")
 	refused := func(want string) {
-		status, text := n.tryAPI("POST", "/v1/health/rules", `{"kind":"topic","name":"unread"}`)
+		status, text := n.tryAPI("POST", "/v1/health/rules", `{"kind":"topic","name":"unread","strict":true}`)
 		if status != http.StatusConflict || !strings.Contains(text, want) {
 			n.t.Errorf("%d %s, want a refusal with %q", status, text, want)
+		}
+		if _, warning, code := n.tryCLI("", "health", "expect", "topic/unread"); code != 0 || !strings.Contains(warning, want) {
+			n.t.Errorf("without --strict: exit code %d and %q, want a warning with %q", code, warning, want)
 		}
 	}
 	refused("start its workers first")
@@ -196,7 +199,7 @@ func refuseIdleExpectations(n *node) {
 	refused("set one for the group")
 	n.startWorker("unread", 1)
 	n.eventually("the expectation is accepted", func() bool {
-		_, _, code := n.tryCLI("", "health", "expect", "topic/unread")
+		_, _, code := n.tryCLI("", "health", "expect", "topic/unread", "--strict")
 		return code == 0
 	})
 }
