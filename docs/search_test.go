@@ -77,8 +77,13 @@ func TestNamesFindTheirRows(t *testing.T) {
 			t.Errorf("%q finds %v, want a row of %s", query, hits, page)
 		}
 	}
+	rows := map[string]int{}
 	for _, entry := range health.Catalogue {
 		expect(string(entry.Code), "reference/health")
+		rows[string(entry.Code)]++
+	}
+	if found, want := len(search("MESSAGES_LOST", 1)), rows["MESSAGES_LOST"]; found != want {
+		t.Errorf("MESSAGES_LOST finds %d of its %d rows", found, want)
 	}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	config.AddFlags(flags)

@@ -139,8 +139,9 @@ func TestLogins(t *testing.T) {
 func TestMQTTRefusesTextMessagesIfToldTo(t *testing.T) {
 	connect := func(flags ...string) (answer []byte, _ error) {
 		s := harness.Start(t, append(flags, harness.WithMQTT)...)
+		options := &websocket.DialOptions{Subprotocols: []string{"mqtt"}}
 		//nolint:bodyclose // the library closes it
-		device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
+		device, _, err := websocket.Dial(t.Context(), "ws://"+s.Address("mqtt-ws")+"/mqtt", options)
 		check(t, err)
 		defer device.CloseNow()
 		check(t, device.Write(t.Context(), websocket.MessageText, []byte("\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04pump")))

@@ -326,6 +326,8 @@ func RefusedBy(answer *http.Response, body []byte) error {
 		e.Hint = "log in with --user name:password"
 		if name, password, _ := answer.Request.BasicAuth(); name+":"+password == defaultUser {
 			e.Hint = guestRefused
+		} else if name != "" && f.Reason == "Access refused." { // RabbitMQ's API has this status for a missing permission too
+			e.Hint = "the user lacks permissions in this vhost: see 'polylog permission list' and 'polylog permission set'"
 		}
 	}
 	for text, hint := range refusals {

@@ -51,11 +51,15 @@ func (m *Manual) withSubsections(s *section) Text {
 }
 
 // Searcher returns a function that finds at most limit sections for a query, the best first.
+// The rows that define one name, such as a finding's for each kind of object, count as one section.
 // Searcher builds the index, which takes a fraction of a second.
 func (m *Manual) Searcher() func(query string, limit int) []Text {
 	x := m.buildIndex()
 	return func(query string, limit int) (found []Text) {
 		hits := x.search(query)
+		for i := 1; i < len(hits) && hits[i-1].isRow() && slices.Equal(hits[i].names, hits[0].names); i++ {
+			limit++
+		}
 		for _, s := range hits[:min(limit, len(hits))] {
 			t := m.textOf(s)
 			switch {

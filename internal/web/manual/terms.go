@@ -52,7 +52,7 @@ var synonyms = []string{
 	"reset seek rewind replay", "redrive resend reprocess", "send publish produce", "move migrate", "delay schedule later",
 	"tls ssl encrypt", "login authenticate authentication", "permission acl right authorization", "setting configure configuration config",
 	"container docker", "kubernetes k8s", "postgresql postgres", "damage corrupt", "memory ram", "crash kill", "max maximum limit",
-	"admin administrator", "forget forgot forgotten",
+	"admin administrator", "forget forgot forgotten", "keep kept retention",
 }
 
 // words returns the lowercase runs of ASCII letters and digits in a text.
