@@ -48,11 +48,11 @@ func (c *idleCPU) total() time.Duration {
 
 func (c *idleCPU) read() (t cpuTimes, ok bool) {
 	machine, _ := c.readFile("/proc/stat")
-	var user, nice, system, idle, ioWait time.Duration
+	var user, nice, system, idle, ioWait int64
 	if _, err := fmt.Sscanf(string(machine), "cpu %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait); err != nil {
 		return t, false
 	}
-	t.at, t.machineIdle = c.now(), (idle+ioWait)*clockTick
+	t.at, t.machineIdle = c.now(), time.Duration(idle+ioWait)*clockTick
 
 	// The process's name is in parentheses, and may have any characters. Its user and system times follow 11 other fields.
 	process, _ := c.readFile("/proc/self/stat")

@@ -95,8 +95,13 @@ func TestCalm(t *testing.T) {
 		allocated uint64
 		want      bool
 	}{
-		{0, 1000, false}, {calmTime / 2, 1010, false}, {calmTime, 1050, true}, {2 * calmTime, 1140, true},
-		{2*calmTime + time.Second, 1240, false}, {3 * calmTime, 1240, false}, {4 * calmTime, 1240, true},
+		{0, 1000, false},
+		{calmTime / 2, 1010, false},
+		{calmTime, 1050, true},
+		{2 * calmTime, 1140, true},
+		{2*calmTime + time.Second, 1240, false},
+		{3 * calmTime, 1240, false},
+		{4 * calmTime, 1240, true},
 	} {
 		if got := c.note(time.Unix(0, 0).Add(step.at), step.allocated, 100); got != step.want {
 			t.Errorf("after %v and %d bytes: %t, want %t", step.at, step.allocated, got, step.want)

@@ -294,6 +294,9 @@ func (c *conn) readLoop(was Phase) error {
 		default:
 			err = c.read(need)
 		}
+		if errors.Is(err, os.ErrDeadlineExceeded) && c.client.phase == Running {
+			err = c.readOverdue(need)
+		}
 		if err != nil {
 			return err
 		}
@@ -344,6 +347,23 @@ func (c *conn) read(need int) error {
 		return nil
 	}
 	return err
+}
+
+// readOverdue reads once more after the deadline, because the server may have stalled while the client was sending.
+func (c *conn) readOverdue(need int) error {
+	if err := c.prepareBuffer(need); err != nil {
+		return err
+	}
+	c.hasArmed = false
+	if err := c.setReadDeadline(time.Now().Add(overdueReadTime)); err != nil {
+		return err
+	}
+	if n, err := c.fill(); n == 0 {
+		return err
+	}
+	c.silent = false
+	c.client.runPosted() // functions posted before these frames arrived must run first
+	return nil
 }
 
 // idleAfter returns how long the client must be silent before the connection gives up its goroutine or a large buffer,

@@ -62,6 +62,21 @@ func TestPostRacesWithParking(t *testing.T) {
 	}
 }
 
+// A client whose input has waited in the socket during a stall of the server is not silent.
+func TestStallDoesNotTimeOutClients(t *testing.T) {
+	c, client, _ := parkedConsumer(t)
+	stalled, sent := make(chan struct{}), make(chan struct{})
+	c.Driver().Post(func() {
+		close(stalled)
+		<-sent
+		c.Oversleep()
+	})
+	<-stalled
+	client.write(wire.AppendMethod(nil, 2, &wire.ChannelOpen{}))
+	close(sent)
+	client.until(wire.IDChannelOpenOk)
+}
+
 func TestParkedConnectionEnds(t *testing.T) {
 	for name, end := range map[string]func(*rabbit.Conn, *dialer){
 		"the client hangs up": func(_ *rabbit.Conn, client *dialer) { _ = client.Close() },

@@ -133,4 +133,7 @@ func (c *conn) SkipBuffered()             { c.start = c.end }
 func (c *conn) Lendable() bool            { return c.lendable() }
 func (c *conn) Parked() bool              { return c.state.Load() == parked }
 
+// Oversleep leaves the connection as a stall of the server beyond the read deadline does.
+func (c *conn) Oversleep() { c.deadline, c.silent = time.Unix(1, 0), true }
+
 func (s *Client) SetLoginFrom(from LoginFrom) { s.loginFrom = from }

@@ -17,6 +17,8 @@ const (
 	// shutdownReadTime at the latest.
 	shutdownQuietTime = 20 * time.Millisecond
 	shutdownReadTime  = 200 * time.Millisecond
+	// overdueReadTime is how long the last read from a client that seems silent may take.
+	overdueReadTime = 50 * time.Millisecond
 	// writeTimeout is how long a client may take to accept the next maxWrite bytes. A client
 	// that takes longer is disconnected.
 	writeTimeout = 30 * time.Second
