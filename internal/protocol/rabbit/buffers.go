@@ -19,6 +19,7 @@ func newReadBuffer(size int) []byte {
 // dropBuffer gives up the read buffer and its contents.
 func (c *conn) dropBuffer() {
 	if len(c.buf) == minReadBuffer {
+		clear(c.buf) // another client's connection gets it next
 		smallBuffers.Put((*[minReadBuffer]byte)(c.buf))
 	}
 	c.buf, c.start, c.end = nil, 0, 0
