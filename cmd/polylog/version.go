@@ -6,7 +6,7 @@ import (
 )
 
 // version is the release that this source belongs to. packaging/release reads it from this line, and may replace it.
-var version = "1.1.0"
+var version = "1.2.0"
 
 // commitDigits is the length of a commit in a Go pseudo-version, so that all kinds of builds agree.
 const commitDigits = 12
