@@ -48,11 +48,13 @@ const (
 	poison = 0xDB
 
 	// tickInterval is Raft's unit of time. A follower campaigns after one to two times
-	// electionTicks without a message; an unanswered read fails after readTicks.
+	// electionTicks without a message.
 	tickInterval   = 100 * time.Millisecond
 	electionTicks  = 10
 	heartbeatTicks = 1
-	readTicks      = 2 * electionTicks
+	// readTicks is the time after which an unanswered read fails. It is as long as a node may go without an answer
+	// before it counts as cut off. A shorter time would fail all reads at a distant node that keeps its clients.
+	readTicks = 4 * electionTicks
 	// readRepeatTicks is the time after which an unanswered read asks the leader again.
 	readRepeatTicks = 3
 	// smallGroup is the most members with which a leader answers polls at once.

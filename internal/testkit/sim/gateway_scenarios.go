@@ -171,3 +171,12 @@ func (w *world) fillGateway() {
 		l.sick[n] = "a full disk"
 	}
 }
+
+// slowGatewayReads makes the gateway's round trips a little longer than two elections. That is too short to cut
+// it off, so it keeps its clients and must finish their reads.
+func (w *world) slowGatewayReads() {
+	w.variant.lastingFault = func(l *lastingPhase) {
+		n := w.gateways[0]
+		n.links, l.sick[n] = &badLinks{latency: 1040 * time.Millisecond}, "a delay on its links"
+	}
+}

@@ -105,6 +105,7 @@ var scenarios = []scenario{
 	{"gateway-churn", withGateway(50 * time.Second), (*world).churnGateways},
 	{"distant-gateway", withSickGateway, (*world).delayGateway},
 	{"full-gateway", withSickGateway, (*world).fillGateway},
+	{"far-gateway", withSickGateway, (*world).slowGatewayReads},
 	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
 	{"mirror-added-shards", withMirrorAndGrowth, (*world).growUnderMirror},
 	{"mirror-deposed-copier", withLongMirror, (*world).deposeCopier},
