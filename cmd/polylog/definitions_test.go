@@ -223,6 +223,11 @@ func TestPrintWhatWasSet(t *testing.T) {
 	p.want("config set log.retention.ms 86400000", "", "log.retention.ms is 86400000")
 	p.want("config print", "", "86400000", "dynamic broker setting, stored")
 	p.want("config print -o yaml", "", "memory.refuse-above: 90%")
+	for key, want := range map[string]string{"memory.refuse-abov": "did you mean memory.refuse-above?", "memory.cache": "without a restart"} {
+		if _, errs, code := p.run("", "config", "set", key, "1%"); code == 0 || !strings.Contains(errs, want) {
+			t.Errorf("config set %s: exit %d, %s", key, code, errs)
+		}
+	}
 	if _, errs, code := p.run("", "config", "print", "--http", "127.0.0.1:1"); code != 3 {
 		t.Errorf("a server that was asked for by name and is not there: exit %d, %s", code, errs)
 	}

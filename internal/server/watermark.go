@@ -308,6 +308,9 @@ func (s *Server) mapped() int64 {
 
 // Set changes a setting until the server stops. Only memory.refuse-above can be changed.
 func (s *Server) Set(key, value string) error {
+	if err := config.CheckKey(key); err != nil {
+		return err
+	}
 	if key != "memory.refuse-above" {
 		return fmt.Errorf("%w: %s", ErrFixed, key)
 	}

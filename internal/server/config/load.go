@@ -126,17 +126,13 @@ func (l *Loaded) take(values []given) error {
 
 // set gives one setting a value.
 func (l *Loaded) set(key string, value any) error {
-	s := find(key)
-	switch {
-	case s == nil:
-		hint := ""
-		if near := nearest(key, asKey); near != "" {
-			hint = fmt.Sprintf("; did you mean %s?", near)
-		}
-		return fmt.Errorf("there is no setting %s%s", key, hint)
-	case value == nil:
+	if err := CheckKey(key); err != nil {
+		return err
+	}
+	if value == nil {
 		return fmt.Errorf("%s has no value; write \"\" for an empty one", key)
 	}
+	s := find(key)
 	field := s.field(&l.Config)
 	err := store(field, value)
 	if err == nil && s.check != nil {

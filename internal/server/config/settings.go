@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -231,6 +232,17 @@ func find(key string) *setting {
 		}
 	}
 	return nil
+}
+
+// CheckKey returns an error if there is no such setting. The error names a similar one.
+func CheckKey(key string) error {
+	if find(key) != nil {
+		return nil
+	}
+	if near := nearest(key, asKey); near != "" {
+		return fmt.Errorf("there is no setting %s; did you mean %s?", key, near)
+	}
+	return fmt.Errorf("there is no setting %s", key)
 }
 
 // AddFlags registers a flag for every setting, and --config.
