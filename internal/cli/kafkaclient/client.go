@@ -13,7 +13,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"slices"
@@ -31,7 +30,7 @@ import (
 
 // Options configures a Client.
 type Options struct {
-	// Brokers are the bootstrap addresses, host:port. They are tried in order.
+	// Brokers are the bootstrap addresses, host:port. They are tried in order, and a silent one does not hold up the next.
 	Brokers []string
 	// ClientID is the name under which the server sees this client.
 	ClientID string
@@ -48,7 +47,9 @@ type Options struct {
 
 // Client is a connection to a cluster. Its methods may be called concurrently.
 type Client struct {
+	// opts.Brokers and seeds start with the server that has responded. kafka is that server's client.
 	opts  Options
+	seeds bootstrap
 	kafka *kgo.Client
 	admin *kadm.Client
 }
@@ -56,71 +57,43 @@ type Client struct {
 // Connect returns a client as soon as one of the bootstrap servers has responded. If none
 // does, it fails without retrying.
 func Connect(ctx context.Context, opts Options) (*Client, error) {
-	var seeds []string
-	for _, address := range opts.Brokers {
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			address = net.JoinHostPort(address, "9092")
-		}
-		seeds = append(seeds, address)
-	}
-	var errs []error
-	for i := range seeds {
-		opts.Brokers = slices.Concat(seeds[i:], seeds[:i]) // later requests start with the server that responded
-		c, err := connectFirst(ctx, opts)
-		if err == nil {
-			return c, nil
-		}
-		errs = append(errs, err)
-	}
-	return nil, errors.Join(errs...)
-}
-
-// connectFirst returns a client if the first bootstrap server responds.
-func connectFirst(ctx context.Context, opts Options) (*Client, error) {
-	kafka, err := opts.open()
+	opts.Brokers = withPorts(opts.Brokers)
+	seeds, err := opts.openBootstrap()
 	if err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, opts.Timeout)
-	defer cancel()
-	_, err = kafka.SeedBrokers()[0].Request(limited, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-	if timedOut(err) {
-		err = &connectionError{
-			address: opts.Brokers[0],
-			err:     fmt.Errorf("no response within %s: the server is stalled, or this is not a Kafka port", opts.Timeout),
-		}
-	}
+	first, err := opts.firstToRespond(ctx, seeds)
 	if err != nil {
-		defer kafka.Close()
-		err = translateAt(opts.Brokers[0], err)
-		if opts.User == "" && errors.Is(err, io.EOF) {
-			// A server that needs a login answers ApiVersions, and closes the connection at any other request.
-			if _, failed := kafka.SeedBrokers()[0].Request(limited, kmsg.NewPtrApiVersionsRequest()); failed == nil {
-				err = fmt.Errorf("%s: %w", opts.Brokers[0], ErrLoginRequired)
-			}
-		}
-		return nil, cmp.Or(ctx.Err(), err)
+		seeds.close()
+		return nil, err
 	}
-	admin := kadm.NewClient(kafka)
+	opts.Brokers = slices.Concat(opts.Brokers[first:], opts.Brokers[:first])
+	seeds = slices.Concat(seeds[first:], seeds[:first])
+	admin := kadm.NewClient(seeds[0])
 	admin.SetTimeoutMillis(int32(opts.requestTimeout().Milliseconds()))
-	return &Client{opts, kafka, admin}, nil
+	return &Client{opts: opts, seeds: seeds, kafka: seeds[0], admin: admin}, nil
+}
+
+// open returns a further kgo client, which starts at the server that has responded.
+func (c *Client) open(extra ...kgo.Opt) (*kgo.Client, error) {
+	return c.opts.open(c.opts.Brokers[0], extra...)
 }
 
 // Close closes all connections.
-func (c *Client) Close() { c.kafka.Close() }
+func (c *Client) Close() { c.seeds.close() }
 
 // requestTimeout returns Timeout, limited to the range that kgo accepts.
 func (o *Options) requestTimeout() time.Duration {
 	return min(max(o.Timeout, 100*time.Millisecond), 15*time.Minute)
 }
 
-// open returns a new kgo client. Unless the extra options enable retries, the kgo client does
-// not retry, because Client.retry does that.
-func (o *Options) open(extra ...kgo.Opt) (*kgo.Client, error) {
+// open returns a new kgo client that starts at the given server. Unless the extra options enable retries,
+// the kgo client does not retry, because Client.retry does that.
+func (o *Options) open(seed string, extra ...kgo.Opt) (*kgo.Client, error) {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(int16(kmsg.DescribeGroups), 5) // the last version that describes groups of every type
 	all := []kgo.Opt{
-		kgo.SeedBrokers(o.Brokers...), kgo.ClientID(o.ClientID), kgo.Dialer(o.dial), kgo.MaxVersions(versions),
+		kgo.SeedBrokers(seed), kgo.ClientID(o.ClientID), kgo.Dialer(o.dial), kgo.MaxVersions(versions),
 		kgo.RequestTimeoutOverhead(o.requestTimeout()), kgo.ProduceRequestTimeout(o.requestTimeout()),
 		kgo.RequestRetries(0), kgo.RetryBackoffFn(backoff), kgo.MetadataMinAge(retryFirst),
 		kgo.BrokerMaxReadBytes(maxMessage), kgo.BrokerMaxWriteBytes(maxMessage), kgo.DisableClientMetrics(),
@@ -190,21 +163,6 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// bootstrap is a kmsg.Requestor that uses the first reachable bootstrap server. It works
-// even if the servers advertise addresses that the client cannot reach.
-type bootstrap struct{ kafka *kgo.Client }
-
-func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	for _, seed := range b.kafka.SeedBrokers() {
-		resp, err = seed.Request(ctx, req)
-		err = translate(err)
-		if !errors.Is(err, ErrUnreachable) {
-			break
-		}
-	}
-	return resp, err
-}
-
 // responsive returns the known server that responds first, or the bootstrap servers if none
 // responds within the timeout.
 func (c *Client) responsive(ctx context.Context) kmsg.Requestor {
@@ -225,7 +183,7 @@ func (c *Client) responsive(ctx context.Context) kmsg.Requestor {
 			return server
 		}
 	}
-	return bootstrap{c.kafka}
+	return c.seeds
 }
 
 // backoff returns the pause after the given number of failures.
@@ -276,7 +234,7 @@ func (c *Client) explainOutage(ctx context.Context, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, outageProbe)
 	defer cancel()
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
-	if resp, failed := req.RequestWith(ctx, bootstrap{c.kafka}); failed != nil || resp.ControllerID >= 0 {
+	if resp, failed := req.RequestWith(ctx, c.seeds); failed != nil || resp.ControllerID >= 0 {
 		return err
 	}
 	return &UnavailableError{err}

@@ -63,7 +63,7 @@ func TestSecondAddressIsTried(t *testing.T) {
 func TestUnsupportedRequest(t *testing.T) {
 	f := startFake(t, 1)
 	f.answer = func(kmsg.Request) kmsg.Response { return metadataOf([]*fakeServer{f}, 1) }
-	_, err := kmsg.NewPtrShareFetchRequest().RequestWith(t.Context(), bootstrap{connect(t, f).kafka})
+	_, err := kmsg.NewPtrShareFetchRequest().RequestWith(t.Context(), connect(t, f).seeds)
 	if !errors.Is(err, UnsupportedVersion.Err()) {
 		t.Errorf("got %v", err)
 	}

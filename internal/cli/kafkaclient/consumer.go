@@ -55,7 +55,7 @@ func (c *Client) Read(ctx context.Context, r Reading, fn func(*Delivery) error) 
 	lifetime, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	rd := &reader{Reading: r, client: c, fn: fn, wake: func() {}, delivered: map[int32]int64{}, committed: map[int32]int64{}}
-	kafka, err := c.opts.open(append(rd.options(), kgo.WithContext(lifetime))...)
+	kafka, err := c.open(append(rd.options(), kgo.WithContext(lifetime))...)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ const (
 	// responseGrace is how long after the timeout a response is still awaited, so that a server
 	// that was given the same timeout can report why it failed.
 	responseGrace = 500 * time.Millisecond
+	// headStart is how long a bootstrap server may be silent before the next one is asked too.
+	headStart = time.Second
 	// outageProbe limits the request that looks for the cause of a missing leader.
 	outageProbe = 2 * time.Second
 	// peekBytes is how much of a partition is fetched to find its next record.

@@ -55,7 +55,7 @@ func (p Partition) errLeaderless() error {
 // Topics returns the named topics, or all topics if none is named, sorted by name. A named
 // topic that does not exist is an error.
 func (c *Client) Topics(ctx context.Context, names ...string) ([]Topic, error) {
-	return fetchTopics(ctx, bootstrap{c.kafka}, false, names...)
+	return fetchTopics(ctx, c.seeds, false, names...)
 }
 
 // fetchTopics is like Client.Topics, but asks the given server. If create is true, the server
@@ -101,7 +101,7 @@ func (c *Client) Topic(ctx context.Context, name string, create bool, needed ...
 		again = retriable
 	}
 	err = c.retry(ctx, again, func(ctx context.Context) error {
-		topics, err := fetchTopics(ctx, bootstrap{c.kafka}, create, name)
+		topics, err := fetchTopics(ctx, c.seeds, create, name)
 		if err != nil {
 			return err
 		}

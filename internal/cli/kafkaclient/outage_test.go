@@ -166,3 +166,32 @@ func TestTimeoutEndsRequests(t *testing.T) {
 		})
 	}
 }
+
+// A frozen server among the bootstrap addresses holds nothing up, wherever it is in the list. The timeout exceeds
+// that of the test, so any wait for that server would fail it.
+func TestFrozenBootstrapServerIsPassedOver(t *testing.T) {
+	working, frozen := startFake(t, 1), startFake(t, 2)
+	frozen.frozen.Store(true)
+	fetch := fetchFrom(working, batchOf(t, 0, "a"), 1)
+	working.answer = func(req kmsg.Request) kmsg.Response {
+		if _, ok := req.(*kmsg.FetchRequest); ok {
+			return fetch(req)
+		}
+		return metadataOf([]*fakeServer{working}, 1)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, brokers := range [][]string{{working.address(), frozen.address()}, {frozen.address(), working.address()}} {
+		c, err := Connect(ctx, Options{Brokers: brokers, Timeout: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(c.Close)
+		reading := Reading{Topic: Topic{Name: "t", ID: topicID}, From: map[int32]int64{0: 0}, Until: map[int32]int64{0: 1}}
+		for range 10 { // each read has a new client, which would choose among the addresses at random
+			if err := c.Read(ctx, reading, func(*Delivery) error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}

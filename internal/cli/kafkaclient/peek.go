@@ -21,7 +21,7 @@ type peeked struct {
 // Timestamps returns, by partition, the timestamp (ms) of the first record at or after an
 // offset. A partition is omitted if one fetch finds no record there.
 func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]int64, error) {
-	found, err := c.peek(ctx, bootstrap{c.kafka}, topic, at, 0)
+	found, err := c.peek(ctx, c.seeds, topic, at, 0)
 	timestamps, times := map[int32]int64{}, exactTimestamps{client: c, topic: topic}
 	for n, p := range found {
 		if p.first == nil {

@@ -78,7 +78,7 @@ func (c *Client) NewProducer(ctx context.Context, topic string, opts ProducerOpt
 	}
 	p.byKey = kgo.StickyKeyPartitioner(nil).ForTopic(topic)
 	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[opts.Acks]
-	p.kafka, err = c.opts.open(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite())
+	p.kafka, err = c.open(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite())
 	return p, err
 }
 

@@ -29,7 +29,7 @@ func (c *Client) GroupSettings(ctx context.Context, name string) ([]Setting, err
 // itself, because kadm does not cover group settings.
 func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, name string, own kmsg.ConfigSource) ([]Setting, error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}}
-	resp, err := req.RequestWith(ctx, bootstrap{c.kafka})
+	resp, err := req.RequestWith(ctx, c.seeds)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (c *Client) alter(ctx context.Context, kind kmsg.ConfigResourceType, name s
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dryRun, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
 	return c.retry(ctx, retriableIfExists, func(ctx context.Context) error {
-		resp, err := req.RequestWith(ctx, bootstrap{c.kafka})
+		resp, err := req.RequestWith(ctx, c.seeds)
 		if err != nil {
 			return err
 		}
