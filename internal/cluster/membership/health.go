@@ -19,7 +19,7 @@ const (
 
 // Health returns the cluster's health and, if it is degraded or copying, the reason. Without
 // a split, it is HealthOK exactly if SafeToStop holds for every node, except at the moment at which
-// a larger cluster changes a shard's voters or leader, or creates a shard.
+// a shard changes its leader, or a larger cluster changes a shard's voters or creates a shard.
 func (s *Status) Health() (health, why string) {
 	if advice := s.splitAdvice(); advice != "" {
 		return HealthDegraded, advice

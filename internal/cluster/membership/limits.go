@@ -16,7 +16,7 @@ const (
 	// A node with more than promptPeers peers rests between steps, restPerPeer for each further one.
 	promptPeers = 8
 	restPerPeer = 3 * time.Millisecond
-	// handOverTime is how long after its leader's last report a shard of a larger cluster may lack a leader
+	// handOverTime is how long after its leader's last report a shard may lack a leader
 	// without counting as a fault, if all its voters are alive.
 	handOverTime = 3 * time.Second
 	// measureEvery is how often a node adds up the sizes of its replicas while none is arriving.

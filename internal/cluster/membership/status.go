@@ -138,7 +138,7 @@ type ShardStatus struct {
 	// move is the move under way. creating is set until a new shard's first placement is reached.
 	move     member.Move
 	creating bool
-	// ledLately is set in a larger cluster if the shard had a leader within handOverTime, and
+	// ledLately is set if the shard had a leader within handOverTime, and
 	// createdLately if it is that new: its followers may not have been reported as in sync yet.
 	ledLately, createdLately bool
 	// keeper is the node that has yet to carry out the shard's recovery, or 0.
@@ -217,7 +217,7 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 		shard.bypassed = self
 	}
 	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
-	shard.ledLately = spread && (shard.Leader != 0 || m.reports.ledLately(id))
+	shard.ledLately = shard.Leader != 0 || m.reports.ledLately(id)
 	if at := atomicptr.Load(&m.creatingAt); at != nil && p.Initial {
 		shard.createdLately = m.env.since(*at) < handOverTime
 	}

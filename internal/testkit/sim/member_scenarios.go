@@ -163,3 +163,21 @@ func (w *world) alarmBeforeUpgrade() {
 	w.after(2*time.Second, func() { w.upgrade(n) })
 	w.after(10*time.Second, func() { n.lowOnMemory = true })
 }
+
+// watchHandOvers moves all shards from node to node. No node's health may show that as a fault.
+func (w *world) watchHandOvers() {
+	const first, apart, moves = 8 * time.Second, 2 * time.Second, 3
+	w.writeTo("log")
+	for i := range moves {
+		w.after(first+time.Duration(i)*apart, func() { w.transfer(w.nodes[i].id) })
+	}
+	for at := first; at < first+moves*apart; at += 5 * time.Millisecond {
+		w.after(at, func() {
+			for _, n := range w.nodes {
+				if health, why := new(n.members.Status()).Health(); health != membership.HealthOK {
+					w.fail("node %d calls the cluster %s: %s", n.id, health, why)
+				}
+			}
+		})
+	}
+}

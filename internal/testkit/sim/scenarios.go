@@ -81,6 +81,7 @@ var scenarios = []scenario{
 		w.after(12*time.Second, w.shrinkToLeader)
 	}},
 	{"replaced-node", changingMembers, (*world).replaceUnderLoad},
+	{"quiet-hand-overs", func(o *Options) { changingMembers(o); o.Safety = 15 * time.Second }, (*world).watchHandOvers},
 	{"old-folder", changingMembers, (*world).restoreOldFolder},
 	{"lagging-newcomer", changingMembers, (*world).lagNewcomer},
 	{"stale-placement", changingMembers, (*world).leadWithStalePlacement},
