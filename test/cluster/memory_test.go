@@ -1,14 +1,19 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/polylog-mq/polylog/test/harness"
 )
 
 // gatedConn stops reading while its gate is set.
@@ -84,6 +89,21 @@ func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 	}
 }
 
+// checkReportsMemoryAlarm asks a node in the way of RabbitMQ's monitors.
+func checkReportsMemoryAlarm(t *testing.T, s *harness.Server) {
+	t.Helper()
+	q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.HTTP()+"/api/health/checks/local-alarms", nil)
+	check(t, err)
+	q.SetBasicAuth("guest", "guest")
+	r, err := http.DefaultClient.Do(q)
+	check(t, err)
+	answer, err := io.ReadAll(r.Body)
+	check(t, errors.Join(err, r.Body.Close()))
+	if r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(answer), `"resource":"memory"`) {
+		t.Errorf("the check of alarms answers %d: %s", r.StatusCode, answer)
+	}
+}
+
 // One node's memory alarm stops no publisher, not even its own. Once all nodes have one, publishers wait and
 // consumers stay.
 func TestOtherNodesTakeOverFromAMemoryAlarm(t *testing.T) {
@@ -111,6 +131,7 @@ func TestOtherNodesTakeOverFromAMemoryAlarm(t *testing.T) {
 			}
 		}
 	}
+	checkReportsMemoryAlarm(t, servers[2])
 
 	raiseAlarm(3)
 	until(t, servers[1], "led by node 1", func(s *status) bool { return s.Nodes[0].Leads == s.Nodes[0].Keeps })

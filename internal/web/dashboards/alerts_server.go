@@ -41,8 +41,8 @@ var serverRules = []rule{
 	{
 		name: "PolylogMemoryLow", severity: health.Critical, delay: "1m",
 		expr:        `polylog_memory_low == 1`,
-		summary:     "{{ $labels.instance }} refuses messages for lack of memory.",
-		description: "Give it more memory, or raise memory.refuse-above.",
+		summary:     "{{ $labels.instance }} is above its memory limit.",
+		description: "It refuses messages, unless another node has room. Give it more memory, or raise memory.refuse-above.",
 		codes:       codes{health.MemoryFull},
 	},
 	{

@@ -45,14 +45,19 @@ func alarm(b *broker.Broker) string {
 	return ""
 }
 
+// checkAlarms also fails for a memory alarm that blocks no publisher, since monitors use it to find the node.
 func (a *api) checkAlarms(q *request) {
-	why := alarm(q.broker)
+	h := q.broker.Health()
+	why, low := alarm(q.broker), h.Low()
+	if h.Memory.Low && h.ForwardsForMemory {
+		why, low = cmp.Or(why, "low on memory: the other nodes store this node's messages"), append(low, "memory")
+	}
 	if why == "" {
 		q.healthy(nil)
 		return
 	}
-	h, alarms := q.broker.Health(), []any{}
-	for _, resource := range h.Low() {
+	alarms := []any{}
+	for _, resource := range low {
 		alarms = append(alarms, map[string]string{"node": rabbit.NodeName(q.broker), "resource": resource})
 	}
 	q.unhealthy(why, map[string]any{"alarms": alarms})
