@@ -97,7 +97,7 @@ func reviewUpgrade(_ context.Context, r *review) []apitypes.ReviewFinding {
 	if level >= member.HighestLevel {
 		return nil
 	}
-	return failedFinding(fmt.Sprintf("the feature level is %d of %d, so the new features of this release are off", level, member.HighestLevel),
+	return failedFinding(fmt.Sprintf("the feature level is %d of %d, so some features of this release are off", level, member.HighestLevel),
 		"when all nodes are upgraded and you no longer need to go back, run 'polylog cluster finish-upgrade'")
 }
 
