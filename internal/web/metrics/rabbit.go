@@ -101,7 +101,7 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("disk_space_available_limit_bytes", "Free space below which publishers are blocked.", func(n *rabbitNumbers) float64 { return float64(n.health.FullBelow) }),
 	gaugeOf("alarms_free_disk_space_watermark", "1 while publishers are blocked because the disk is full.", func(n *rabbitNumbers) float64 { return truth(n.health.State >= store.DiskFull) }),
 	gaugeOf("resident_memory_limit_bytes", "Memory use above which publishers are blocked.", func(n *rabbitNumbers) float64 { return float64(n.health.Memory.Limit) }),
-	gaugeOf("alarms_memory_used_watermark", "1 while publishers are blocked because memory is low.", func(n *rabbitNumbers) float64 { return truth(n.health.Memory.Low) }),
+	gaugeOf("alarms_memory_used_watermark", "1 while this node is above its memory limit.", func(n *rabbitNumbers) float64 { return truth(n.health.Memory.Low) }),
 	gaugeOf("alarms_file_descriptor_limit", "Always 0: connections are refused before file descriptors run out.", func(*rabbitNumbers) float64 { return 0 }),
 	gaugeOf("erlang_uptime_seconds", "Time since the server was started.", func(n *rabbitNumbers) float64 { return n.uptime.Seconds() }),
 	gaugeOf("process_open_tcp_sockets", "Open AMQP, MQTT and STOMP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
