@@ -26,8 +26,8 @@ var (
 	generatedPages = []string{
 		"docs/reference/configuration.md", "docs/reference/limits.md", "docs/reference/metrics.md", "docs/reference/sql-functions.md",
 	}
-	// history has the folders whose subject is what earlier releases did or stored.
-	history = []string{releaseNotes, "docs/format"}
+	// history has the pages and folders whose subject is what earlier releases did or stored.
+	history = []string{"CHANGELOG.md", releaseNotes, "docs/format"}
 
 	// namedCommit matches the released commits, and any other that is introduced as one.
 	namedCommit = regexp.MustCompile("(?i)\\b(e10f93a|2fcfbc7|11a9b49|3c98118|270e247|commits? `?[0-9a-f]{7})[0-9a-f]*\\b")
