@@ -34,6 +34,7 @@ const (
 	Release        = lease.Release
 	ReleaseCounted = lease.ReleaseCounted
 	Reject         = lease.Reject
+	ReleaseUnsent  = lease.ReleaseUnsent
 )
 
 // The overflow behaviors.

@@ -47,6 +47,7 @@ type Channel struct {
 	// requeuing is set while ch.settling requeues a delivery. Consumers get no credit meanwhile, because the
 	// queue would use it for a later message.
 	requeuing bool
+	yieldDue  bool // yieldHeld is scheduled
 	// accepted are the deliveries that were accepted as they were sent, and that the broker was not told about yet.
 	accepted []queues.LeaseID
 	// ch.held lists, in order, the deliveries that the client may not get yet (held.go).

@@ -103,6 +103,8 @@ const (
 
 	// maxHoldTime is how long deliveries wait in a link that takes none, before they return to their queue.
 	maxHoldTime = 2 * time.Second
+	// yieldInterval is how often a channel that holds deliveries back looks for idle consumers of their queues.
+	yieldInterval = 250 * time.Millisecond
 	// parkedOverhead is the estimated size of a batch without its messages, in bytes.
 	parkedOverhead = 1 << 10
 

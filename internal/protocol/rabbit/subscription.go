@@ -234,6 +234,7 @@ func (c *Subscription) appendLocked(b []byte, d *message.Delivery, lease queues.
 	c.countLocked(1)
 	if w := c.topic; full || w != nil && w.holding > 0 || ch.fullLocked() || ch.limit > 0 && len(ch.held) > 0 {
 		c.holdLocked(d, lease)
+		ch.scheduleYieldLocked()
 		return b
 	}
 	ch.counted++

@@ -7,7 +7,7 @@ import "github.com/polylog-mq/polylog/internal/broker/queues"
 // entry in the channel. Available credit is split equally among them. If there is less than one
 // credit per partition, the non-empty partitions take turns and the split is soon recomputed.
 // If all partitions are empty, each part gets one credit, and deliveries beyond the prefetch
-// count are held back until the client acknowledges others.
+// count are held back until the client acknowledges others, or another consumer is idle (yield.go).
 
 // topicConsumer is the state shared by the per-partition consumers (parts) of one topic
 // consumer. The channel's mu guards the fields that other goroutines than the reader use.

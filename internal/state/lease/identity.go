@@ -27,5 +27,7 @@ const (
 	ReleaseCounted
 	// Reject dead-letters the record, or drops it if the queue has no dead-letter target.
 	Reject
-	outcomes
+	// ReleaseUnsent undoes a first delivery that no client has seen, so the next one is not flagged as
+	// redelivered. It is never logged, and timed leases cannot have it.
+	ReleaseUnsent
 )

@@ -35,7 +35,7 @@ func (d *Dispatcher) applyOutcome(l lease, v Outcome) {
 	case v == ReleaseCounted && d.countsReturns():
 		d.returnCounted(Return{f.Offset, l.level})
 	default:
-		d.requeue(l.level, f.Offset, false)
+		d.requeue(l.level, f.Offset, v == ReleaseUnsent)
 	}
 }
 

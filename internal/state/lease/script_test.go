@@ -81,7 +81,7 @@ func (h *harness) run(w []string) string {
 		h.d.Remove(h.consumers[w[1]])
 	case "deliver":
 		return h.deliver(int(number(w, "most", 100)))
-	case "accept", "release", "count", "reject":
+	case "accept", "release", "count", "reject", "unsent":
 		return h.verdict(w)
 	case "end":
 		h.d.End(h.holders[w[1]])
@@ -259,7 +259,7 @@ func (h *harness) deliver(most int) string {
 }
 
 func (h *harness) verdict(w []string) string {
-	v := map[string]Outcome{"accept": Accept, "release": Release, "count": ReleaseCounted, "reject": Reject}[w[0]]
+	v := map[string]Outcome{"accept": Accept, "release": Release, "count": ReleaseCounted, "reject": Reject, "unsent": ReleaseUnsent}[w[0]]
 	out := ""
 	for _, o := range w[2:] {
 		if !h.d.Settle(h.holders[w[1]], h.leases[w[1]+o], v) {

@@ -71,7 +71,7 @@ func (r *reader) timedLeaseChange(x *TimedLeaseChange) {
 		x.Priority, x.Group, x.Size = r.Byte(), r.Uvarint(math.MaxUint64), int32(r.Varint(0, math.MaxInt32))
 	case Settle:
 		x.Outcome = Outcome(r.Byte())
-		if x.Outcome >= outcomes {
+		if x.Outcome > Reject {
 			r.Fail("unknown outcome %d", x.Outcome)
 		}
 	case Extend:

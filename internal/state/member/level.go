@@ -38,6 +38,8 @@ const (
 	LargeItems
 	// MQTTReceipts means that an MQTT session stores the packet identifiers of its messages of QoS 2.
 	MQTTReceipts
+	// UnsentReleases means that a node may send a queue's leader the outcome ReleaseUnsent.
+	UnsentReleases
 	capabilities
 )
 
@@ -52,6 +54,7 @@ var levels = [capabilities]uint32{
 	PostgresSemantics:    5,
 	LargeItems:           5,
 	MQTTReceipts:         5,
+	UnsentReleases:       5,
 }
 
 // Level returns the feature level that brings the capability.
