@@ -125,7 +125,7 @@ func (c *Consumer) endDrain() {
 	if x.timer != nil {
 		x.timer.Stop()
 	}
-	c.credit, c.drainCall, c.creditDrain = 0, nil, nil
+	c.credit, c.debt, c.drainCall, c.creditDrain = 0, 0, nil, nil
 	x.done()
 }
 

@@ -365,9 +365,7 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 		c.interruptDrain()
 		return
 	}
-	if c.credit > 0 {
-		c.credit = max(c.credit-int64(len(ds)), 0)
-	}
+	c.changeCredit(-int64(len(ds)))
 	bytes := 0
 	for i := range ds {
 		bytes += len(ds[i].Record.Value)

@@ -50,15 +50,14 @@ func (q *Queue) Consume(spec *ConsumerSpec, done func(*Consumer, error)) {
 }
 
 // Grant adds n, which may be negative, to the consumer's credit. Unlimited credit stays
-// unlimited.
+// unlimited. Deliveries that exceed withdrawn credit are deducted from later grants.
 func (c *Consumer) Grant(n int32) {
 	c.queue.owner.shard.Post(func() {
-		if c.credit >= 0 {
-			c.credit = max(c.credit+int64(n), 0) // a negative value would mean unlimited
-		}
+		n := c.repay(int64(n))
+		c.changeCredit(n)
 		switch {
 		case c.dispatcher != nil || c.number == 0:
-			c.grant(int64(n))
+			c.grant(n)
 		case c.queue.owner.forwarder.paused: // resuming sends the credit
 		case n < 0:
 			c.queue.owner.forwarder.sendCredit(c)
@@ -72,7 +71,7 @@ func (c *Consumer) Grant(n int32) {
 // add to it.
 func (c *Consumer) Limit(n int32) {
 	c.queue.owner.shard.Post(func() {
-		c.credit = max(int64(n), -1)
+		c.credit, c.debt, c.limited = max(int64(n), -1), 0, true
 		if c.dispatcher == nil && c.number > 0 {
 			c.queue.owner.forwarder.sendCredit(c)
 			return

@@ -152,6 +152,9 @@ type Consumer struct {
 	number   uint64
 	credit   int64
 	onAttach func(*Consumer, error)
+	// debt is described in credit_debt.go. limited is set once Limit was called.
+	debt    int64
+	limited bool
 	// latest is a lease from the consumer's latest delivery, if its queue is strict.
 	latest LeaseID
 	// drainCall is set at the consumer's node during a Drain, and creditDrain at the leader.

@@ -147,6 +147,24 @@ func holdMessages(n *Node) (release func()) {
 	}
 }
 
+// The client's balance is -1 after the delivery in transit, so its next grant must not bring another.
+func TestWithdrawnCreditIsOwed(t *testing.T) {
+	atEachRole(t, func(t *testing.T, at record.NodeID) {
+		c := newReplicatedQueue(t)
+		w := c.worker(at)
+		c.publish("a", "b", "c")
+		w.consumer.Grant(1)
+		w.consumer.Grant(-1)
+		w.n.Advance(time.Second)
+		want(t, "in transit", w.take(), "a")
+		w.consumer.Grant(1)
+		w.wantSilence("at a balance of 0")
+		w.consumer.Grant(1)
+		w.n.Advance(time.Second)
+		want(t, "at a balance of 1", w.take(), "b")
+	})
+}
+
 func TestCreditDrainWhileTheLeaderDies(t *testing.T) {
 	for _, at := range []record.NodeID{3, 5} {
 		c := newReplicatedQueue(t)
