@@ -147,10 +147,17 @@ func TestLimits(t *testing.T) {
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
 	_, address := start(t)
-	c := stompclient.Dial(t, address)
-	c.Send("CONNECT|heart-beat:1,1")
-	if got, err := io.ReadAll(c); errors.Is(err, os.ErrDeadlineExceeded) || !bytes.Contains(got, []byte(frameEnd+"\n")) {
-		t.Errorf("a silent client got %q, %v", got, err)
+	// Two clients, because after a stall the silent one is disconnected before its first heartbeat.
+	silent, listening := stompclient.Dial(t, address), stompclient.Dial(t, address)
+	silent.Send("CONNECT|heart-beat:1,1")
+	listening.Send("CONNECT|heart-beat:0,1")
+	for got, b := []byte(nil), make([]byte, 1); !bytes.HasSuffix(got, []byte(frameEnd+"\n")); got = append(got, b[0]) {
+		if _, err := io.ReadFull(listening, b); err != nil {
+			t.Fatalf("no heartbeat after %q: %v", got, err)
+		}
+	}
+	if got, err := io.ReadAll(silent); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a silent client stays connected, and got %q", got)
 	}
 }
 
