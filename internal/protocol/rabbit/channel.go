@@ -111,7 +111,7 @@ func (ch *Channel) Release() {
 // stop is the first half of Release, after which the channel has no more output. It returns the
 // consumers for releaseConsumers.
 func (ch *Channel) stop() map[string]*Subscription {
-	ch.dropHeldOfLink()
+	ch.dropAllHeld()
 	ch.flush()
 	ch.closing = true
 	ch.releaseMessage(0)

@@ -3,6 +3,7 @@ package rabbit
 import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // heldDelivery is a delivery that waits for a pause, a prefetch limit, link credit or a session window.
@@ -20,6 +21,10 @@ func (h *heldDelivery) reserved() int {
 	}
 	return len(h.message.Body) + len(h.message.Properties) + len(h.message.Sections) + overheadGuess
 }
+
+// leased reports whether h can go back to a queue. Direct replies and a stream's messages have none, and
+// those of a no-ack consumer are settled already.
+func (h *heldDelivery) leased() bool { return h.consumer.broker != nil && !h.consumer.noAck }
 
 // holdLocked keeps a copy of a delivery.
 func (c *Subscription) holdLocked(d *message.Delivery, lease queues.LeaseID) {
@@ -89,7 +94,7 @@ func (ch *Channel) dropHeld(c *Subscription) {
 	for _, h := range ch.held {
 		if h.consumer.primary() == c {
 			ch.unholdLocked(&h)
-			ch.settling.add(queues.Release, h.lease)
+			ch.settling.add(ch.releaseOf(&h), h.lease)
 		} else {
 			kept = append(kept, h)
 		}
@@ -99,16 +104,35 @@ func (ch *Channel) dropHeld(c *Subscription) {
 	ch.touch()
 }
 
-// dropHeldOfLink is dropHeld for the channel's link, so that its end does not count as a failed
-// attempt of messages that the client never saw.
-func (ch *Channel) dropHeldOfLink() {
-	var c *Subscription
+// dropAllHeld is dropHeld for a channel that ends, so that its end does not count as a failed attempt of
+// messages that the client never saw. The credit goes first, or they would come straight back.
+func (ch *Channel) dropAllHeld() {
 	ch.mu.Lock()
-	if len(ch.held) > 0 {
-		c = ch.held[0].consumer.primary()
+	defer ch.mu.Unlock()
+	for i := range ch.held {
+		h := &ch.held[i]
+		ch.unholdLocked(h)
+		if h.leased() {
+			h.consumer.primary().each((*Subscription).endLocked)
+			ch.settling.add(ch.releaseOf(h), h.lease)
+		}
 	}
-	ch.mu.Unlock()
-	if c != nil && c.link != nil && c.queue != nil {
-		ch.dropHeld(c)
+	ch.held = nil
+}
+
+// endLocked withdraws the consumer's credit for good.
+func (c *Subscription) endLocked() {
+	c.ended = true
+	if c.credit > 0 && c.broker != nil && !c.draining {
+		c.broker.Grant(int32(-c.credit))
+		c.credit = 0
 	}
+}
+
+// releaseOf returns the outcome that gives a held delivery back to its queue.
+func (ch *Channel) releaseOf(h *heldDelivery) queues.Outcome {
+	if h.message.Redelivered || !ch.Broker().Has(member.UnsentReleases) {
+		return queues.Release
+	}
+	return queues.ReleaseUnsent
 }

@@ -12,7 +12,7 @@ import (
 // settling collects a burst's settlements, one list per outcome.
 type settling [settleOutcomes][]queues.LeaseID
 
-const settleOutcomes = 4
+const settleOutcomes = queues.ReleaseUnsent + 1
 
 // add records a lease's outcome.
 func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v], l) }
@@ -28,11 +28,12 @@ func (ch *Channel) flushSettles(results *[settleOutcomes]error) {
 // flushRequeues is flushSettles for the deliveries that return to their queues. The channel's consumers
 // can get credit again afterwards.
 func (ch *Channel) flushRequeues(results *[settleOutcomes]error) {
-	if len(ch.settling[queues.Release])+len(ch.settling[queues.ReleaseCounted]) == 0 {
+	if len(ch.settling[queues.Release])+len(ch.settling[queues.ReleaseCounted])+len(ch.settling[queues.ReleaseUnsent]) == 0 {
 		return
 	}
 	ch.flushOutcome(queues.Release, results)
 	ch.flushOutcome(queues.ReleaseCounted, results)
+	ch.flushOutcome(queues.ReleaseUnsent, results)
 	ch.mu.Lock()
 	ch.requeuing = false
 	ch.mu.Unlock()

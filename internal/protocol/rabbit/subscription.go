@@ -238,6 +238,9 @@ func (c *Subscription) appendLocked(b []byte, d *message.Delivery, lease queues.
 		return b
 	}
 	ch.counted++
+	if ch.fullLocked() && len(ch.consumers) > 1 {
+		ch.scheduleYieldLocked()
+	}
 	return c.sendLocked(b, d, ch.unacked.add(delivery{lease: lease, consumer: c, live: true}))
 }
 
