@@ -233,9 +233,8 @@ func (l *proposalQueue) proposalDone(p *sequencedCommand, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A withdrawn command has no local proposal left to do this. The proposal of an applied one has done
-	// it, and belongs to its caller again.
-	if p.local == nil && p.pub != nil && !p.applied {
+	// A withdrawn command has no local proposal left to do this.
+	if p.local == nil && p.pub != nil {
 		p.pub.releaseInFlight()
 	}
 	l.inFlight--

@@ -40,9 +40,10 @@ type sequencedCommand struct {
 	// client is nil if the command should be applied even after its client has disconnected.
 	client Client
 	// proposals counts the times that it was proposed on the originating node and has no outcome yet.
-	// p.applied is set once that node has applied it and answered its caller.
+	// p.applied is set once that node has applied it and answered its caller. p.size is its Size until then.
 	proposals int
 	applied   bool
+	size      int
 	// forwarded holds this command on a leader that has received it. It is nil on the originating node.
 	forwarded *forwardedCommand
 	// skipped is set if apply skipped it as out of sequence; it is then resent.
@@ -50,6 +51,16 @@ type sequencedCommand struct {
 }
 
 var spareCommands = sync.Pool{New: func() any { return new(sequencedCommand) }}
+
+// answerApplied answers the caller of a command that this node has applied, and leaves a placeholder. A leader
+// whose entry was stuck has proposed the command again, and that copy may be encoded only now, when the
+// command's memory belongs to the caller again. It is called on the group's loop.
+func (p *sequencedCommand) answerApplied() {
+	err := p.refusal.err()
+	p.size = p.Size()
+	p.applied, p.refusal, p.body, p.pub = true, refusedLate, nil, nil
+	p.complete(err)
+}
 
 // recycle frees a command of this node for reuse, if neither its proposal queue nor the Raft group
 // holds it any longer. A command that ends in any other way is left to the garbage collector. It is
@@ -94,7 +105,10 @@ func refusalOf(err error) refusal {
 
 // Size implements replica.Proposal.
 func (p *sequencedCommand) Size() int {
-	if p.pub != nil {
+	switch {
+	case p.applied:
+		return p.size
+	case p.pub != nil:
 		return p.pub.Size()
 	}
 	return len(p.body) + ProposalOverhead
@@ -220,8 +234,7 @@ func (m *Member) EndEntry(i record.Index, l *Locals) {
 	}
 	for i, p := range l.applied {
 		l.applied[i] = nil
-		p.complete(p.refusal.err())
-		p.applied = true
+		p.answerApplied()
 		p.recycle()
 	}
 	l.applied = l.applied[:0]
