@@ -102,6 +102,8 @@ func postgresWarns(w *world) {
 		"SELECT INITCAP(status) FROM orders":                  "INITCAP is not known",
 		"SELECT id FROM names WHERE name = 'a' AND price > 1": "",
 	})
+	w.run("CREATE TABLE sizes AS SELECT total::float8 AS size, COUNT(*) AS n FROM orders GROUP BY 1; FLUSH sizes")
+	w.warnsOf(map[string]string{"SELECT size::text FROM sizes": "-0 into 0", "SELECT size FROM sizes WHERE size > 1": ""})
 	newer := w.run("CREATE TABLE newer WITH (SEMANTICS='postgres') AS SELECT * FROM old")
 	w.contains("a standard source", fmt.Sprint(newer.Warnings), "OLD is computed with other")
 	const exact = "SELECT id, code || '.' FROM orders WHERE placed >= '2024-01-01' OR code = 'ab' OR mood = 'sad'"

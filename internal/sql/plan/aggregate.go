@@ -113,7 +113,7 @@ func (b *builder) groupBy() error {
 	for _, g := range a.groups {
 		id := a.input.define(p, syntax.Format(g.written), g.node, false)
 		a.inputKeys, a.keys = append(a.inputKeys, id), append(a.keys, p.newColumn(p.columns[id].Name, g.node.Type, true))
-		p.columns[a.keys[len(a.keys)-1]].origin = g.node.Origin
+		p.columns[a.keys[len(a.keys)-1]].origin = expr.KeyOrigin(g.node)
 		b.keys = append(b.keys, key{id: a.keys[len(a.keys)-1], forms: []form{g}})
 	}
 	b.aggregate, b.below = a, b.scope.in("an aggregate's arguments")
