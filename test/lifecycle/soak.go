@@ -28,8 +28,8 @@ var resources = []struct {
 	noise   float64
 	measure func(*node) (float64, error)
 }{
-	{"MiB of heap", 8, metric("go_memstats_heap_alloc_bytes", mib)},
-	{"goroutines", 15, metric("go_goroutines", 1)},
+	{"MiB of live heap", 8, (*node).liveHeap},
+	{"goroutines", 15, (*node).goroutines},
 	{"open files outside the segment cache", 15, (*node).uncachedFiles},
 	{"MiB on disk", 12, (*node).diskUse},
 }
@@ -116,18 +116,40 @@ func latest(samples map[string][]float64) string {
 	return strings.Join(parts, ", ")
 }
 
-func metric(name string, unit float64) func(*node) (float64, error) {
-	return func(n *node) (value float64, err error) {
-		var page []byte
-		if err := n.get("/metrics", &page); err != nil {
-			return 0, err
-		}
-		_, text, _ := strings.Cut(string(page), "\n"+name+" ")
-		if _, err := fmt.Sscan(text, &value); err != nil {
-			return 0, fmt.Errorf("reading the metric %s of %s: %w", name, n, err)
-		}
-		return value / unit, nil
+// liveHeap returns the MiB that the last garbage collection found in use, with most of the stacks and globals.
+// The allocated heap includes garbage of up to twice that size, which can hide a slow leak or look like one.
+// No metric has the live heap, but Go sets the next collection's goal to live * (1 + percent/100).
+func (n *node) liveHeap() (float64, error) {
+	values, err := n.metrics("go_memstats_next_gc_bytes", "go_gc_gogc_percent")
+	if err != nil {
+		return 0, err
 	}
+	goal, percent := values[0], values[1]
+	return goal / (1 + percent/100) / mib, nil
+}
+
+func (n *node) goroutines() (float64, error) {
+	values, err := n.metrics("go_goroutines")
+	if err != nil {
+		return 0, err
+	}
+	return values[0], nil
+}
+
+// metrics returns the values of metrics without labels, all from one scrape.
+func (n *node) metrics(names ...string) ([]float64, error) {
+	var page []byte
+	if err := n.get("/metrics", &page); err != nil {
+		return nil, err
+	}
+	values := make([]float64, len(names))
+	for i, name := range names {
+		_, text, _ := strings.Cut(string(page), "\n"+name+" ")
+		if _, err := fmt.Sscan(text, &values[i]); err != nil {
+			return nil, fmt.Errorf("reading the metric %s of %s: %w", name, n, err)
+		}
+	}
+	return values, nil
 }
 
 func (n *node) uncachedFiles() (float64, error) {

@@ -11,7 +11,7 @@ const MinSamples = 40
 // LevelsOff returns an error if evenly spaced samples of a resource are still growing at their end.
 //
 // The first quarter is warm-up. Each other quarter is represented by its lower quartile, which
-// ignores spikes and the garbage between two collections. The resource grows if the last quarter
+// ignores spikes and what is freed at intervals. The resource grows if the last quarter
 // exceeds the second by more than noise, unless it has reached a plateau since: that is, the last
 // quarter exceeds the third by at most a quarter of noise.
 func LevelsOff(samples []float64, noise float64) error {
