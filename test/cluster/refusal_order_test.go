@@ -30,12 +30,14 @@ const (
 	unanswered // it is accepted, and the connection breaks before the answer
 )
 
-// refusalSequences are the ways in which a refusal ends while a producer has more batches in flight.
-var refusalSequences = []struct {
+// refusalSequence is a way in which a refusal ends while a producer has more batches in flight.
+type refusalSequence struct {
 	name          string
 	transactional bool
 	fates         []requestFate
-}{
+}
+
+var refusalSequences = []refusalSequence{
 	{"first", false, []requestFate{refused, accepted}},
 	{"transaction", true, []requestFate{refused, accepted}},
 	{"retry", false, []requestFate{unanswered, refused, refused, accepted}},
@@ -70,26 +72,41 @@ func TestRefusalKeepsOrder(t *testing.T) {
 	}{{"disk", 1}, {"memory", 1}, {"memory", 3}, {"lead", 3}} {
 		t.Run(fmt.Sprint(c.cause, "-", c.nodes), func(t *testing.T) {
 			t.Parallel()
-			w := startRefusals(t, c.cause, c.nodes)
-			clients := map[string]func(topic string, transactional bool) error{"librdkafka": w.produceWithKcat}
+			clients := map[string]producer{"librdkafka": (*refusalWorld).produceWithKcat}
 			if *kafkaJars != "" {
-				clients["java"] = w.produceWithJava
+				clients["java"] = (*refusalWorld).produceWithJava
 			}
 			if *kafkaJars != "" || c.cause == "memory" { // the other causes take seconds to begin and end
-				clients["franz-go"] = w.produceWithFranz
+				clients["franz-go"] = (*refusalWorld).produceWithFranz
+			}
+			// A node that has lost the majority three times leads nothing for minutes, so each such case has its own cluster.
+			var shared *refusalWorld
+			if c.cause != "lead" {
+				shared = startRefusals(t, c.cause, c.nodes)
 			}
 			for client, produce := range clients {
 				for _, s := range refusalSequences {
-					topic := client + "-" + s.name
-					command(t, w.nodes[0], "", "topic", "create", topic, "--partitions", "1")
-					// Only librdkafka always sends the next batch without waiting for an answer.
-					w.play(topic, s.fates, client == "librdkafka", func() error { return produce(topic, s.transactional) })
-					if got := w.stored(topic); got != "123" {
-						t.Errorf("%s: records 1, 2 and 3 were delivered, and the log has %s", topic, got)
+					if shared != nil {
+						shared.checkOrder(client, produce, s)
+						continue
 					}
+					t.Run(client+"-"+s.name, func(t *testing.T) { startRefusals(t, c.cause, c.nodes).checkOrder(client, produce, s) })
 				}
 			}
 		})
+	}
+}
+
+// producer sends the records 1, 2 and 3 in a batch each, and returns once all are delivered.
+type producer func(w *refusalWorld, topic string, transactional bool) error
+
+func (w *refusalWorld) checkOrder(client string, produce producer, s refusalSequence) {
+	topic := client + "-" + s.name
+	command(w.t, w.nodes[0], "", "topic", "create", topic, "--partitions", "1")
+	// Only librdkafka always sends the next batch without waiting for an answer.
+	w.play(topic, s.fates, client == "librdkafka", func() error { return produce(w, topic, s.transactional) })
+	if got := w.stored(topic); got != "123" {
+		w.t.Errorf("%s: records 1, 2 and 3 were delivered, and the log has %s", topic, got)
 	}
 }
 
