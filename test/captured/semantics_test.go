@@ -16,7 +16,9 @@ const (
 CREATE TABLE orders (id int PRIMARY KEY, customer int, status text, total numeric(5, 2), code char(3), mood mood, placed timestamp);
 INSERT INTO orders VALUES (1, 1, 'paid', 999.99, 'a', 'sad', '2024-01-01 00:00:00.0005'), (2, 1, NULL, 10.75, 'ab', 'happy', NULL),
   (3, 2, 'Open', NULL, NULL, NULL, NULL), (4, NULL, 'open', 5, 'a', 'sad', NULL);
-CREATE TABLE names (id int PRIMARY KEY, name text COLLATE "en-x-icu", price numeric, doc jsonb)`
+CREATE TABLE names (id int PRIMARY KEY, name text COLLATE "en-x-icu", price numeric, doc jsonb);
+CREATE TABLE zeros (id int PRIMARY KEY, x float8);
+INSERT INTO zeros VALUES (1, '-0'), (2, 1.5)`
 	captureOrders = "CREATE OR REPLACE TABLE orders FROM CONNECTOR shop TABLE 'public.orders'"
 	withPostgres  = " WITH (SEMANTICS='postgres', FORMAT='AVRO')"
 	spent         = "SELECT customer, SUM(total) AS total FROM orders GROUP BY customer"
@@ -27,7 +29,7 @@ func TestSemantics(t *testing.T) {
 	t.Parallel()
 	server := startOracle(t)
 	for name, run := range map[string]func(*world){
-		"standard": standardWarns, "remaining": postgresWarns, "stored": storedSemantics,
+		"standard": standardWarns, "remaining": postgresWarns, "stored": storedSemantics, "zeros": signOfZero,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -102,8 +104,6 @@ func postgresWarns(w *world) {
 		"SELECT INITCAP(status) FROM orders":                  "INITCAP is not known",
 		"SELECT id FROM names WHERE name = 'a' AND price > 1": "",
 	})
-	w.run("CREATE TABLE sizes AS SELECT total::float8 AS size, COUNT(*) AS n FROM orders GROUP BY 1; FLUSH sizes")
-	w.warnsOf(map[string]string{"SELECT size::text FROM sizes": "-0 into 0", "SELECT size FROM sizes WHERE size > 1": ""})
 	newer := w.run("CREATE TABLE newer WITH (SEMANTICS='postgres') AS SELECT * FROM old")
 	w.contains("a standard source", fmt.Sprint(newer.Warnings), "OLD is computed with other")
 	const exact = "SELECT id, code || '.' FROM orders WHERE placed >= '2024-01-01' OR code = 'ab' OR mood = 'sad'"
@@ -124,6 +124,32 @@ func postgresWarns(w *world) {
 }
 
 // storedSemantics gives each table other semantics than its statement would now inherit.
+// signOfZero: a query either prints -0 as PostgreSQL does, or warns. Without a text, the sign does not matter.
+func signOfZero(w *world) {
+	w.run("CREATE TABLE zeros FROM CONNECTOR shop TABLE 'public.zeros'" + withPostgres + "; FLUSH zeros")
+	w.run("CREATE TABLE counts AS SELECT x, COUNT(*) AS n FROM zeros GROUP BY x; FLUSH counts")
+	for _, query := range []string{
+		"SELECT x::text FROM zeros GROUP BY x",
+		"SELECT x::text FROM counts",
+		"SELECT '' || x FROM (SELECT DISTINCT x FROM zeros) d",
+		"SELECT a.x::text FROM zeros a JOIN (SELECT x FROM zeros) b ON a.x = b.x",
+		"SELECT MIN(x)::text FROM zeros",
+		"SELECT SUM(x)::text FROM zeros WHERE id = 1",
+	} {
+		w.warnsOf(map[string]string{query: "-0 becomes 0"})
+	}
+	for _, query := range []string{
+		"SELECT x::text FROM zeros",
+		"SELECT x + 1 FROM zeros GROUP BY x",
+		"SELECT x::text FROM (SELECT a.x FROM zeros a JOIN (SELECT id FROM zeros) b ON a.id = b.id) j",
+		"SELECT COUNT(x)::text FROM zeros",
+		"SELECT GREATEST(x, x)::text FROM zeros",
+		"SELECT MAX(x) - MIN(x) FROM zeros",
+	} {
+		w.answersAs(query, query)
+	}
+}
+
 func storedSemantics(w *world) {
 	w.run(captureOrders + " WITH (FORMAT='AVRO'); CREATE TABLE kept AS SELECT id, 'a' || status AS s FROM orders")
 	w.run(captureOrders + withPostgres + "; CREATE TABLE spent AS " + spent + "; CREATE TABLE ended AS " + spent)

@@ -31,8 +31,6 @@ const (
 	Unscaled Origin = "unscaled"
 	// Micros values are times that have lost their digits below a millisecond.
 	Micros Origin = "micros"
-	// Grouped values are doubles from the key of a group, which has 0 for -0.
-	Grouped Origin = "grouped"
 	// Padded starts the origin of a char(n), and is followed by n.
 	Padded Origin = "char "
 )
@@ -90,7 +88,7 @@ func (pg *Postgres) Orders(nodes ...*Node) {
 // Merge returns the origin of a value that is any of the given ones, and notes if PostgreSQL would convert them to one type.
 func (pg *Postgres) Merge(nodes ...*Node) (o Origin) {
 	for _, n := range nodes {
-		if o == "" || (o == Unscaled || o == Grouped) && n.Origin != "" || n.Origin == Opaque {
+		if o == "" || o == Unscaled && n.Origin != "" || n.Origin == Opaque {
 			o = n.Origin
 		}
 	}
@@ -117,18 +115,8 @@ func (pg *Postgres) ComputesWith(n *Node) {
 		pg.Remains(function.RealPrecision)
 	case Micros:
 		pg.Remains(function.Microseconds)
-	case Grouped:
-		pg.Remains(function.SignOfZero)
 	default:
 	}
-}
-
-// KeyOrigin returns the origin of a group's key that is computed by n.
-func KeyOrigin(n *Node) Origin {
-	if n.Origin == "" && n.Type.Kind == types.Double {
-		return Grouped
-	}
-	return n.Origin
 }
 
 // Divides notes if a quotient can have more digits than PostgreSQL's, because it has at least the scale of the operand n.

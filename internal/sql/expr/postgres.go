@@ -20,6 +20,8 @@ type Postgres struct {
 	// postgres would remove one of them.
 	Differences []function.Difference
 	Curable     bool
+	// PrintsDouble means that the statement turns a DOUBLE into text, which alone tells -0 from 0.
+	PrintsDouble bool
 }
 
 // PostgresScope is a Scope whose expressions may be compared with PostgreSQL's.
@@ -193,6 +195,7 @@ func (c *checker) explicitCast(at syntax.Node, n *Node, t *types.Type) *Node {
 	}
 	n = c.fold(c.unpad(at, n))
 	toText := t.Kind == types.String
+	pg.PrintsDouble = pg.PrintsDouble || toText && from.Kind == types.Double && n.Op != OpConstant
 	switch {
 	case from.Nested() || t.Nested():
 		pg.Remains(function.NestedValues)

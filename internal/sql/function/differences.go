@@ -38,7 +38,7 @@ const (
 	EnumOrder     Difference = "the labels of an enum are ordered as text"
 	OpaqueValues  Difference = "a column has another type here than in PostgreSQL, and is compared and computed as that type"
 	RealPrecision Difference = "a real is computed with double precision"
-	SignOfZero    Difference = "GROUP BY turns a DOUBLE of -0 into 0, which shows in its text"
+	SignOfZero    Difference = "a DOUBLE of -0 becomes 0 in a key or an aggregate, which shows in its text"
 	MixedPadding  Difference = "a char(n) keeps its padding beside a text of another type or length"
 	Microseconds  Difference = "times have lost their digits below a millisecond, which can decide a comparison"
 	TimeText      Difference = "the text of a time can have another form or zone"

@@ -113,7 +113,7 @@ func (b *builder) groupBy() error {
 	for _, g := range a.groups {
 		id := a.input.define(p, syntax.Format(g.written), g.node, false)
 		a.inputKeys, a.keys = append(a.inputKeys, id), append(a.keys, p.newColumn(p.columns[id].Name, g.node.Type, true))
-		p.columns[a.keys[len(a.keys)-1]].origin = expr.KeyOrigin(g.node)
+		p.columns[a.keys[len(a.keys)-1]].origin = g.node.Origin
 		b.keys = append(b.keys, key{id: a.keys[len(a.keys)-1], forms: []form{g}})
 	}
 	b.aggregate, b.below = a, b.scope.in("an aggregate's arguments")
@@ -215,6 +215,7 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 	}
 	id := p.newColumn(syntax.Format(call), f.Result, false)
 	p.columns[id].origin = origin
+	p.losesSignOfZero(f.Result)
 	a.written, a.Calls, a.results = append(a.written, written), append(a.Calls, stored), append(a.results, id)
 	return p.ref(id), nil
 }

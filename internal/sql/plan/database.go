@@ -22,6 +22,8 @@ type Database struct {
 	// LacksRows and LacksColumns say that the source had a feed.Omission of that kind when it was captured.
 	LacksRows    bool `json:"lacksRows,omitempty"`
 	LacksColumns bool `json:"lacksColumns,omitempty"`
+	// UnsignedZeros says that a DOUBLE of a computed table can be 0 where PostgreSQL has -0.
+	UnsignedZeros bool `json:"unsignedZeros,omitempty"`
 }
 
 func (d *Database) add(column string, o expr.Origin) {

@@ -172,6 +172,9 @@ func (l *pipe) arrange(ids []int) *pipe {
 // send ends the stage with an exchange of the columns ids, and returns the stage's number.
 func (l *pipe) send(ids []int, e Exchange) int {
 	l.arrange(ids)
+	for _, id := range ids[:e.Keys] {
+		l.p.losesSignOfZero(l.p.columns[id].Type)
+	}
 	l.stage.Exchange = &e
 	l.p.stages = append(l.p.stages, l.stage)
 	return len(l.p.stages) - 1

@@ -149,6 +149,7 @@ func (p *planner) compareSource(r *Relation, allColumns bool) {
 			pg.Collation = d.Collation
 		}
 	}
+	p.unsignedZeros = p.unsignedZeros || r.Database.UnsignedZeros
 	p.nullKeys = p.nullKeys || r.postgres() && r.Captured == nil && !r.KeyFormat.Unwrapped
 	switch {
 	case !pg.Applies:
@@ -156,6 +157,13 @@ func (p *planner) compareSource(r *Relation, allColumns bool) {
 		pg.Remains(function.Difference("the types that " + name + " has in PostgreSQL are unknown until you run CREATE OR REPLACE for it"))
 	case r.Captured == nil && r.Derived && r.Table && !r.postgres():
 		pg.Remains(function.Difference(name + " is computed with other semantics"))
+	}
+}
+
+// losesSignOfZero notes that values of type t become a key or an aggregate's state, where a DOUBLE of -0 equals 0.
+func (p *planner) losesSignOfZero(t *types.Type) {
+	if p.pg != nil && t.Kind == types.Double {
+		p.unsignedZeros = true
 	}
 }
 
@@ -174,6 +182,9 @@ func (p *planner) finishPostgres(at syntax.Node) error {
 	}
 	if castToVarchar.MatchString(p.text) {
 		pg.Remains(function.TextLimit)
+	}
+	if pg.PrintsDouble && p.unsignedZeros {
+		pg.Remains(function.SignOfZero)
 	}
 	if pg.Applies {
 		plan.Version, plan.Semantics = postgresVersion, PostgresSemantics

@@ -96,6 +96,7 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 	if err := p.write(s, slices.Concat(keys, values), r, w, len(c.Query.PartitionBy) > 0); err != nil {
 		return err
 	}
+	r.Database.UnsignedZeros = p.unsignedZeros // only the finished plan has all keys
 	p.result.Plan.Sink.Timestamp = sinkTimestamp(r, len(keys), len(s.bounds))
 	for _, stage := range p.result.Plan.Stages {
 		if sink, window := p.result.Plan.Sink, stage.Window(); window != nil && r.Table && r.KeyFormat.Window != "" && !w.has("RETENTION_MS") {

@@ -175,6 +175,8 @@ type planner struct {
 	semanticsInWith bool
 	// nullKeys means that a key column can be NULL, because it is a group's.
 	nullKeys bool
+	// unsignedZeros means that a DOUBLE of -0 can have become 0, in the statement or in a table that it reads.
+	unsignedZeros bool
 }
 
 // Statement plans a *syntax.Query, Create, Refresh, InsertSelect, InsertValues, Alter, Drop, CreateType or
