@@ -79,7 +79,7 @@ func TestBlockedWhileTheDiskIsFull(t *testing.T) {
 // TestBlockedWhileMemoryIsLow: publishers are notified and blocked while memory use is above
 // the limit, which the test changes while the server runs.
 func TestBlockedWhileMemoryIsLow(t *testing.T) {
-	s := harness.Start(t)
+	s := harness.StartIn(t, t.TempDir()) // not a gateway, which forwards writes while it is low on memory
 	limitTo := func(amount string) {
 		t.Helper()
 		if _, errs, code := s.CLI("", "config", "set", "memory.refuse-above", amount); code != 0 {
