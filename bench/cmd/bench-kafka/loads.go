@@ -118,15 +118,19 @@ func dropPageCache(_ context.Context, t topic) error {
 	return nil
 }
 
-// awaitRewrite waits until Polylog has rewritten the topic's records into segments. Files that
-// are still in memory, or too few to be worth a rewrite, remain.
+// leastRewritten is how much of the line's 800 MB is certain to reach level 1. Up to eight WAL
+// files of 64 MiB remain at level 0: five that no checkpoint has indexed yet, and three that are
+// too few to be worth a rewrite. The number depends on where in a file the topic starts.
+const leastRewritten = 256 * mib
+
+// awaitRewrite waits until Polylog has stopped rewriting the topic's records into segments.
 func awaitRewrite(ctx context.Context, t topic) error {
 	if t.Server.Name != "polylog" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	return t.Server.Rewritten(ctx, "segment", 500*mib)
+	return t.Server.Rewritten(ctx, "segment", leastRewritten)
 }
 
 func (t topic) producing(p load.Produce) load.Produce {
