@@ -16,6 +16,9 @@ const (
 	faultWait   = 30 * time.Second
 )
 
+// connectTimeout is the longest of the clients' default timeouts for a new connection, which is amqp091-go's.
+const connectTimeout = 30 * time.Second
+
 // step is an operation, after which the clients are judged.
 type step struct {
 	name string
@@ -27,8 +30,8 @@ type step struct {
 }
 
 var steps = []step{
-	// Its pods do not linger, so a Kafka client can wait for its whole timeout of 10 s at an address that is gone.
-	{"upgrade from the previous release", upgradeFromPrevious, faultWait, true},
+	// The previous release's pods do not linger, so a client can wait for its whole timeout at an address that is gone.
+	{"upgrade from the previous release", upgradeFromPrevious, connectTimeout + plannedWait, true},
 	{"refused upgrades", refuseUpgrades, plannedWait, false},
 	{"production values", serveOnlyTLS, plannedWait, false},
 	{"deleted pod", deletePod, plannedWait, false},
@@ -59,6 +62,7 @@ func TestKubernetes(t *testing.T) {
 			longest, refused := c.judgeClients()
 			if s.longestWait > 0 && longest > s.longestWait || refused > 0 && !s.mayRefuse {
 				t.Errorf("a client has waited for %s, and %d new connections have failed", longest, refused)
+				c.describe() // later steps replace the pods and their logs
 			}
 		})
 		if !finished {
