@@ -90,6 +90,8 @@ func fullChannel(t *testing.T, bulkArguments field.Table) (worker, publisher *pe
 
 func TestChannelThatStaysFullGivesUpItsCredit(t *testing.T) {
 	p, publisher := fullChannel(t, nil)
+	publisher.channel(1)
+	publisher.get(1, "bulk", "") // consume-ok precedes the update of the counts, and this answer follows it
 	bulk := p.server.Options().Broker.Queue("", "bulk")
 	for unused, changed := bulk.UnusedCredit(); unused; unused, changed = bulk.UnusedCredit() {
 		select {
@@ -99,7 +101,6 @@ func TestChannelThatStaysFullGivesUpItsCredit(t *testing.T) {
 		}
 	}
 	publisher.put("bulk", "b", "c")
-	publisher.channel(1)
 	publisher.get(1, "bulk", "b")
 	p.send(1, &wire.BasicAck{DeliveryTag: 1})
 	p.delivered(1, 2, "c")
