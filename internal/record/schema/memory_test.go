@@ -3,12 +3,18 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"strings"
 	"testing"
 )
+
+// stopTheWorld makes the count of the live heap exact. A concurrent collection also counts the garbage
+// that is allocated while it runs. The runtime reads this setting only when the process starts.
+const stopTheWorld = "gcstoptheworld=1"
 
 // measureCompile returns the schema or nil, the most heap that was live during Compile, and the
 // heap that the schema keeps. It samples, so the peak may be too low but never too high.
@@ -35,6 +41,16 @@ func measureCompile(src Source) (c *Compiled, peak, kept int) {
 }
 
 func TestMemoryEstimates(t *testing.T) {
+	if os.Getenv("GODEBUG") != stopTheWorld {
+		again := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		again.Env = append(os.Environ(), "GODEBUG="+stopTheWorld)
+		output, err := again.CombinedOutput()
+		t.Logf("%s", output)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
 	list := func(n int, format string) string {
 		var b strings.Builder
 		for i := range n {
