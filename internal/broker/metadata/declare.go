@@ -526,8 +526,10 @@ func (m *machine) registerIncarnation() {
 		case err == nil:
 			m.meta.incarnation.Store(result.(routeResult).Incarnation)
 			m.meta.opts.Started()
-		case errors.Is(err, replica.ErrStopped) || errors.Is(err, shard.ErrStorage) || errors.Is(err, replica.ErrNotLeader):
+		case errors.Is(err, replica.ErrStopped) || errors.Is(err, shard.ErrStorage):
 		default:
+			// ErrNotLeader is repeated too, since no change of leader need follow it: a founder that replays
+			// its log may know the leader, but forwards nothing while it still counts as the only voter.
 			m.meta.node.Clock.AfterFunc(shard.ResendDelay, func() { m.Post(m.registerIncarnation) })
 		}
 	})

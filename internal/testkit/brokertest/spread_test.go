@@ -11,7 +11,7 @@ import (
 )
 
 // spread is a cluster of four nodes for data. It moves shards as package membership does. Node 1 is
-// the only voter of the metadata group.
+// at first the only voter of the metadata group.
 type spread struct {
 	t     *testing.T
 	nodes map[record.NodeID]*Node
@@ -90,7 +90,9 @@ func (c *spread) place(id record.ShardID, voters []record.NodeID, learners ...re
 	p := c.placement(id)
 	ids := func(nodes []record.NodeID) (ids []replica.MemberID) {
 		for _, n := range nodes {
-			c.must(func(done func(error)) { c.nodes[n].AddReplica(id, p.Added(n), nil, done) })
+			if id != record.MetadataShard { // every node has a replica of that group
+				c.must(func(done func(error)) { c.nodes[n].AddReplica(id, p.Added(n), nil, done) })
+			}
 			ids = append(ids, replica.MemberOf(n, p.Added(n)))
 		}
 		return ids

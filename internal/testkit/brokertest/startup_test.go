@@ -2,8 +2,10 @@ package brokertest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // A single node shows a topic whose creation a crash has interrupted, since a client may have been told of it.
@@ -40,4 +42,25 @@ func TestReadinessWaitsForInterruptedDefinitions(t *testing.T) {
 	n.Settle()
 	<-n.Ready()
 	n.MustAppend(topic.Partitions[0], Batch("a"))
+}
+
+// The founder restarts from a checkpoint in which it is the only voter. It may hear from the leader
+// before it has replayed the entries that add the others, and no further change of leader follows.
+func TestFounderHearsTheLeaderBeforeItsReplay(t *testing.T) {
+	c := newSpread(t)
+	c.place(record.MetadataShard, []record.NodeID{1, 2, 3}, 4)
+	c.lead(record.MetadataShard, 2)
+	n := c.nodes[1].Crash(false)
+	if n.Host.Group(record.MetadataShard).Shared() {
+		t.Fatal("the checkpoint already has the other voters")
+	}
+	n.network = c.nodes[2].network // Crash gives a founder a network of its own
+	n.network.nodes = append(n.network.nodes, n)
+	n.link(2)
+	for range 30 { // a heartbeat arrives before the founder's first step
+		n.Clock.Advance(10 * time.Millisecond)
+		c.nodes[2].step()
+		c.nodes[3].step()
+	}
+	n.awaitReady()
 }
