@@ -13,8 +13,12 @@ import (
 // The longest waits of a client: in a planned operation, and when a pod fails.
 const (
 	plannedWait = 10 * time.Second
-	faultWait   = 30 * time.Second
+	faultWait   = deadAddressWait + plannedWait
 )
+
+// deadAddressWait is how long franz-go can keep dialling a failed pod's address, at which nothing answers. It dials
+// twice for the produce request and twice for the metadata, for 10 s each, and no server hears from it meanwhile.
+const deadAddressWait = 4 * 10 * time.Second
 
 // connectTimeout is the longest of the clients' default timeouts for a new connection, which is amqp091-go's.
 const connectTimeout = 30 * time.Second
