@@ -4,9 +4,23 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"syscall"
 	"testing"
 )
+
+const firstPort, portCount = 16_000, 9_000
+
+var (
+	// portOrder differs between processes, so that they seldom compete for a port.
+	portOrder = rand.Perm(portCount)
+	portsUsed atomic.Int64
+)
+
+// nextPort repeats a port only after all others. A pool that tests share, such as that of
+// http.DefaultClient, may still hold a connection to the port's previous server. Wine can keep
+// such a connection open after the server was killed, and a request on it is never answered.
+func nextPort() int { return firstPort + portOrder[portsUsed.Add(1)%portCount] }
 
 // Reserve returns a loopback address that is reserved for the test until the test ends, even
 // while its server is down. The kernel could give an ephemeral port to a parallel test while
@@ -14,9 +28,9 @@ import (
 // port number locks it against tests in other processes.
 func Reserve(t testing.TB) string {
 	t.Helper()
-	const first, count, tries = 16_000, 9_000, 100
+	const tries = 100
 	for range tries {
-		port := first + rand.IntN(count)
+		port := nextPort()
 		address := fmt.Sprint("127.0.0.1:", port)
 		lock, err := net.ListenPacket("udp", address)
 		if err != nil {

@@ -54,6 +54,12 @@ type cleanups struct {
 
 func (c *cleanups) Cleanup(fn func()) { c.all = append(c.all, fn) }
 
+func (c *cleanups) run() {
+	for _, fn := range c.all {
+		fn()
+	}
+}
+
 func listensOnReserved(t *testing.T) bool {
 	c := &cleanups{TB: t}
 	l, err := net.Listen("tcp", Reserve(c))
@@ -62,8 +68,19 @@ func listensOnReserved(t *testing.T) bool {
 		return false
 	}
 	_ = l.Close()
-	for _, fn := range c.all {
-		fn()
-	}
+	c.run()
 	return true
+}
+
+func TestAReleasedPortIsNotReservedAgainSoon(t *testing.T) {
+	seen := map[string]bool{}
+	for range 1000 {
+		c := &cleanups{TB: t}
+		address := Reserve(c)
+		c.run()
+		if seen[address] {
+			t.Fatalf("%s returns after %d reservations", address, len(seen))
+		}
+		seen[address] = true
+	}
 }
