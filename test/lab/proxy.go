@@ -28,16 +28,25 @@ type partition struct {
 	// severs reports whether the connections from one node to another are cut.
 	severs func(from, to uint64) bool
 	pids   map[uint64]int
-	// ports are the local ports that each node had when the network partition began.
-	ports  map[uint64]map[int]bool
-	began  time.Time
-	healed chan struct{}
+	// sockets are those that each node had when the network partition began.
+	sockets map[uint64]map[portPair]bool
+	began   time.Time
+	healed  chan struct{}
+}
+
+// portPair identifies a socket. The local port alone does not: the kernel may give it to several
+// connections at once, if their remote ports differ.
+type portPair struct{ local, remote int }
+
+// portsOf returns the ports of a TCP connection.
+func portsOf(local, remote net.Addr) portPair {
+	return portPair{local.(*net.TCPAddr).Port, remote.(*net.TCPAddr).Port}
 }
 
 // proxiedConn is a connection to a node.
 type proxiedConn struct {
 	node     uint64
-	port     int // local port of the dialling node
+	dialled  portPair // as the dialling node sees them
 	accepted time.Time
 
 	mu      sync.Mutex
@@ -53,7 +62,7 @@ func (c *proxiedConn) affectedBy(cut *partition) bool {
 		c.checked = cut
 		var from uint64
 		for id, pid := range cut.pids {
-			if id != c.node && (cut.ports[id][c.port] || c.accepted.After(cut.began) && portsOf(pid)[c.port]) {
+			if id != c.node && (cut.sockets[id][c.dialled] || c.accepted.After(cut.began) && socketsOf(pid)[c.dialled]) {
 				from = id
 			}
 		}
@@ -84,7 +93,7 @@ func (p *Proxies) Add(node uint64) (listen, advertise string) {
 				_ = client.Close()
 				continue
 			}
-			c := &proxiedConn{node: node, port: client.RemoteAddr().(*net.TCPAddr).Port, accepted: time.Now()}
+			c := &proxiedConn{node: node, dialled: portsOf(client.RemoteAddr(), client.LocalAddr()), accepted: time.Now()}
 			go p.relay(client, server, c)
 			go p.relay(server, client, c)
 		}
@@ -109,32 +118,43 @@ func (p *Proxies) relay(from, to net.Conn, c *proxiedConn) {
 	}
 }
 
-// portsOf returns the local ports of a process's IPv4 sockets. The connections between nodes
-// are encrypted, so a proxy cannot tell otherwise which node has dialled.
-func portsOf(pid int) map[int]bool {
+// socketsOf returns a process's IPv4 sockets. The connections between nodes are encrypted, so a
+// proxy cannot tell otherwise which node has dialled.
+func socketsOf(pid int) map[portPair]bool {
 	table, _ := os.ReadFile("/proc/net/tcp")
 	folder := fmt.Sprintf("/proc/%d/fd/", pid)
 	files, _ := os.ReadDir(folder)
-	sockets, ports := map[string]bool{}, map[int]bool{}
+	own, sockets := map[string]bool{}, map[portPair]bool{}
 	for _, file := range files {
 		target, _ := os.Readlink(folder + file.Name())
-		sockets[target] = true
+		own[target] = true
 	}
 	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 9 && sockets["socket:["+f[9]+"]"] {
-			_, hex, _ := strings.Cut(f[1], ":")
-			port, _ := strconv.ParseUint(hex, 16, 16)
-			ports[int(port)] = true
+		if f := strings.Fields(line); len(f) > 9 && own["socket:["+f[9]+"]"] {
+			sockets[portPair{local: hexPort(f[1]), remote: hexPort(f[2])}] = true
 		}
 	}
-	return ports
+	return sockets
+}
+
+// hexPort returns the port of an address in /proc/net/tcp.
+func hexPort(address string) int {
+	_, hex, _ := strings.Cut(address, ":")
+	port, _ := strconv.ParseUint(hex, 16, 16) // the kernel writes four digits
+	return int(port)
 }
 
 // Sever cuts the selected connections between nodes until heal is called.
 func (p *Proxies) Sever(servers map[uint64]*harness.Server, severs func(from, to uint64) bool) (heal func()) {
-	cut := &partition{severs: severs, pids: map[uint64]int{}, ports: map[uint64]map[int]bool{}, began: time.Now(), healed: make(chan struct{})}
+	cut := &partition{
+		severs:  severs,
+		pids:    map[uint64]int{},
+		sockets: map[uint64]map[portPair]bool{},
+		began:   time.Now(),
+		healed:  make(chan struct{}),
+	}
 	for id, s := range servers {
-		cut.pids[id], cut.ports[id] = s.Pid(), portsOf(s.Pid())
+		cut.pids[id], cut.sockets[id] = s.Pid(), socketsOf(s.Pid())
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
