@@ -20,9 +20,6 @@ const (
 // twice for the produce request and twice for the metadata, for 10 s each, and no server hears from it meanwhile.
 const deadAddressWait = 4 * 10 * time.Second
 
-// connectTimeout is the longest of the clients' default timeouts for a new connection, which is amqp091-go's.
-const connectTimeout = 30 * time.Second
-
 // step is an operation, after which the clients are judged.
 type step struct {
 	name string
@@ -34,8 +31,8 @@ type step struct {
 }
 
 var steps = []step{
-	// The previous release's pods do not linger, so a client can wait for its whole timeout at an address that is gone.
-	{"upgrade from the previous release", upgradeFromPrevious, connectTimeout + plannedWait, true},
+	// The previous release's pods do not linger, so to a client each stop is a failure.
+	{"upgrade from the previous release", upgradeFromPrevious, faultWait, true},
 	{"refused upgrades", refuseUpgrades, plannedWait, false},
 	{"production values", serveOnlyTLS, plannedWait, false},
 	{"deleted pod", deletePod, plannedWait, false},
@@ -78,11 +75,20 @@ func TestKubernetes(t *testing.T) {
 
 func upgradeFromPrevious(c cluster) {
 	c.upgrade("image.tag=,kafkaInternal=true")
+	c.wantPauseBetweenPods("15")
 	c.awaitSettled(3)
 	c.wantBrokers("9094", podNames)
 	_, err := c.polylog("cluster finish-upgrade")
 	c.check(err)
 	c.run("helm", "test", "polylog")
+}
+
+// wantPauseBetweenPods takes the seconds for which a rollout waits after each pod, or "" for none.
+func (c cluster) wantPauseBetweenPods(seconds string) {
+	c.Helper()
+	if got := c.kubectl("get statefulset polylog -o jsonpath={.spec.minReadySeconds}"); got != seconds {
+		c.Errorf("minReadySeconds is %q, not %q", got, seconds)
+	}
 }
 
 // wantBrokers checks that a port sends Kafka's clients to the three pods' names in a domain.
@@ -112,6 +118,7 @@ func refuseUpgrades(c cluster) {
 
 func serveOnlyTLS(c cluster) {
 	c.upgrade("tls.only=true,zones.enabled=true,serviceAccount.create=true")
+	c.wantPauseBetweenPods("")
 	for _, n := range c.awaitSettled(3).Nodes {
 		if n.Rack != "a" {
 			c.Errorf("node %d is in the rack %q, and not in its zone", n.ID, n.Rack)

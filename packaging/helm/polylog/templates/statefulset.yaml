@@ -3,6 +3,9 @@
 {{- $clustered := gt (int .Values.replicas) 1 -}}
 {{- $tls := .Values.tls.existingSecret -}}
 {{- $zones := include "polylog.zones" . | fromYaml -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- /* Only the charts up to 1.1.0 set this annotation. */ -}}
+{{- $stopsAtOnce := dig "spec" "template" "metadata" "annotations" "checksum/settings" "" $running -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -13,6 +16,11 @@ spec:
   replicas: {{ .Values.replicas }}
   {{- if $clustered }}
   podManagementPolicy: Parallel # no pod is ready before the others have started
+  {{- if $stopsAtOnce }}
+  # The running pods stop before Kafka's clients know the new leaders. A client's last attempt at
+  # one pod's old address must time out before the next pod stops, or the two pauses join.
+  minReadySeconds: 15
+  {{- end }}
   {{- end }}
   selector:
     matchLabels: {{- include "polylog.selector" . | nindent 6 }}
