@@ -34,13 +34,23 @@ func connectKafka(s *service, port string, more ...kgo.Opt) (*kgo.Client, error)
 }
 
 func newKafka(s *service) (*kafkaClient, error) {
-	producer, producerErr := connectKafka(s, kafkaPort, kgo.AllowAutoTopicCreation())
+	producer, producerErr := connectKafka(s, kafkaPort, kgo.AllowAutoTopicCreation(),
+		kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(inTurn)))
 	consumer, consumerErr := connectKafka(s, kafkaPort, kgo.AllowAutoTopicCreation(),
 		kgo.ConsumeTopics(name+"kafka"), kgo.ConsumerGroup("client"))
 	return &kafkaClient{s, producer, consumer}, errors.Join(producerErr, consumerErr)
 }
 
-// send spreads the messages over the partitions by their keys.
+// inTurn gives each record the next partition. A stopping pod can redirect only the producers that write to it while
+// it lingers, and hashed keys sometimes leave a partition out for longer than that.
+func inTurn(string) func(*kgo.Record, int) int {
+	sent := 0
+	return func(_ *kgo.Record, partitions int) int {
+		sent++
+		return sent % partitions
+	}
+}
+
 func (k *kafkaClient) send(ctx context.Context, body string) error {
 	return k.producer.ProduceSync(ctx, &kgo.Record{Topic: name + "kafka", Key: []byte(body)}).FirstErr()
 }
